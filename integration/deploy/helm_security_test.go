@@ -147,7 +147,9 @@ func TestHelmKeys(t *testing.T) {
 	h.helm("uninstall")
 	h.awaitNoPods()
 	require.Len(t, h.keys(), 4)
+	h.refused("install --no-hooks"+helmOpen, keepSecured)
 	h.kubectl("delete", "secrets", "-l", "app.kubernetes.io/name=strandline")
+	h.refused("install --no-hooks"+helmOpen, keepSecured)
 	h.hookRefuses("", "For new keys")
 	h.hookRefuses(helmOpen, keepSecured)
 
@@ -241,7 +243,9 @@ func TestHelmKeepsAnOpenCluster(t *testing.T) {
 	require.Contains(t, h.client.cli("", "consume before --exit-at-end"), "kept")
 	h.refused("rollback", keepOpen)
 	h.stopAfter(func() { h.helm("uninstall") })
-	h.refused("install"+h.store, keepOpen)
+	h.refused("install --no-hooks"+h.store, keepOpen)
+	h.kubectl("delete", "pod", securityPod) // of the refused rollback
+	h.hookRefuses("", keepOpen)
 }
 
 // A cluster of 0.15, secured with the user's own Secret, keeps that Secret. It needs no domain.
@@ -270,5 +274,6 @@ func TestHelmKeepsTheUsersKeys(t *testing.T) {
 	// The chart of 0.15 leaves no record.
 	h.stopAfter(func() { h.helm("uninstall") })
 	h.must("DELETE", "configmaps/strandline-security", "")
-	h.refused("install"+h.store+helmOpen, keepSecured)
+	h.refused("install --no-hooks"+h.store+helmOpen, keepSecured)
+	h.hookRefuses(helmOpen, keepSecured)
 }
