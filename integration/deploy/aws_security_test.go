@@ -129,7 +129,11 @@ func TestAWSKeepsAnOlderClusterOpen(t *testing.T) {
 	r.refuses("add: insecure = true", "plan", "-var=security_url=s3://releases/keys")
 	r.refuses("add: insecure = true", "plan", "-var=security_url=s3://releases/keys", replace)
 	r.refuses("add: insecure = true", "plan", "-target=module.strandline", replace)
-	r.refuses("A conversion stops the cluster", "plan", "-var=convert_to=secure")
+	r.refuses("add: insecure = true", "plan", "-target=module.strandline.aws_instance.broker", replace)
+	refusal, err := r.shell("terraform plan -var=convert_to=secure")
+	require.Error(t, err)
+	assert.Contains(t, refusal, "A conversion stops the cluster")
+	assert.NotContains(t, refusal, "controller.quorum.voters", "a refusal prints no settings")
 
 	r.vars["insecure"] = true
 	r.sh("terraform apply; bash ../../modules/aws/roll.sh")
@@ -143,7 +147,7 @@ func TestAWSKeepsAnOlderClusterOpen(t *testing.T) {
 	r.awaitLogin()
 	assert.Equal(t, "kept\n", r.sh(awsAdmin+awsRead))
 	r.expectEmptyPlan()
-	_, err := r.shell(awsRead)
+	_, err = r.shell(awsRead)
 	require.Error(t, err)
 }
 
@@ -174,6 +178,7 @@ func TestAWSKeepsAnOlderClusterSecured(t *testing.T) {
 		"Restore its security_url",
 		"plan",
 		"-var=insecure=true",
+		"-target=module.strandline.aws_instance.broker",
 		`-replace=module.strandline.aws_instance.broker["1"]`,
 	)
 	r.vars["security_url"] = "s3://releases/keys"

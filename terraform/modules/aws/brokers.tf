@@ -150,19 +150,31 @@ resource "aws_instance" "broker" {
       error_message = "The user data exceeds EC2's limit of 16 KB. Shorten settings or binary.url."
     }
 
-    # An instance keeps its first user data, which tells how the cluster runs even in a state of
-    # release 0.15. A conversion passes only by replacing every instance.
+    # These two hold even if no instance is left to tell how an older cluster has run. The second is
+    # a postcondition so that it does not hide the message below that names the lost security_url.
+    precondition {
+      condition     = !local.keeps_older_choice || local.has_certificate_port || !local.secure
+      error_message = "This cluster runs without logins. To keep that, add: insecure = true\nTo secure it, see convert_to in docs/terraform.md."
+    }
     postcondition {
-      condition     = !local.secure || strcontains(self.user_data, local.secure_line)
+      condition     = !local.keeps_older_choice || !local.has_certificate_port || var.security_url != null
+      error_message = "This cluster runs with logins. Restore its security_url, or the convert_to that secured it, and remove any insecure = true."
+    }
+
+    # An instance keeps its first user data, which tells how the cluster runs even in a state of
+    # release 0.15. A conversion passes only by replacing every instance. Without the brackets around
+    # self, a refusal would print the whole script, and any secret among that release's settings.
+    postcondition {
+      condition     = !local.secure || strcontains((self).user_data, local.secure_line)
       error_message = var.convert_to != null ? local.replace_all : "Broker ${each.key} runs without logins. To keep that, add: insecure = true\nTo secure the cluster, see convert_to in docs/terraform.md."
     }
     postcondition {
-      condition     = local.secure || !strcontains(self.user_data, local.secure_line)
+      condition     = local.secure || !strcontains((self).user_data, local.secure_line)
       error_message = var.convert_to != null ? local.replace_all : "Broker ${each.key} runs with logins, and this plan would open it to everybody. Remove insecure = true, and keep any security_url.\nTo open the cluster, see convert_to in docs/terraform.md."
     }
     postcondition {
-      condition     = !local.makes_keys || !strcontains(self.user_data, "\nsecurity_url='s3:")
-      error_message = "Broker ${each.key} has keys of your own. Add: security_url = \"${try(nonsensitive(sensitive(regex("security_url='(.*)/node-", self.user_data)[0])), "")}\""
+      condition     = !local.makes_keys || !strcontains((self).user_data, "\nsecurity_url='s3:")
+      error_message = "Broker ${each.key} has keys of your own. Add: security_url = \"${try(nonsensitive(sensitive(regex("security_url='(.*)/node-", (self).user_data)[0])), "")}\""
     }
   }
 
@@ -193,18 +205,6 @@ resource "aws_volume_attachment" "data" {
 
   # The shutdown lets the broker hand its partitions over, and unmounts the volume.
   stop_instance_before_detaching = true
-
-  lifecycle {
-    # These hold even if no instance is left to tell how an older cluster has run.
-    precondition {
-      condition     = !local.keeps_older_choice || local.has_certificate_port || !local.secure
-      error_message = "This cluster runs without logins. To keep that, add: insecure = true\nTo secure it, see convert_to in docs/terraform.md."
-    }
-    precondition {
-      condition     = !local.keeps_older_choice || !local.has_certificate_port || var.security_url != null
-      error_message = "This cluster runs with logins. Restore its security_url, or the convert_to that secured it, and remove any insecure = true."
-    }
-  }
 
   # A broker starts once it has its volume. All names must exist by then, because
   # resolvers cache a missing one for minutes.
