@@ -211,6 +211,9 @@ func (o options) nextStepsText(filesWritten int) string {
 	if filesWritten == 0 {
 		return "every file exists already; nothing was changed\n"
 	}
+	if len(o.nodes) == 0 {
+		return "" // a later run for clients leaves no node to start
+	}
 	server := filepath.Join(o.dir, "node-ID")
 	if o.nodeDir != "" {
 		server = o.nodeDir

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -81,6 +82,21 @@ func TestLaterRunsOnlyAdd(t *testing.T) {
 	require.Equal(t, "1@a.example:9093,2@[fd00::2]:9193", added["controller.quorum.voters"])
 	require.FileExists(t, added["ssl.keystore.location"])
 	require.Equal(t, first["node-1/users.properties"], second["node-7/users.properties"])
+}
+
+func TestOnlyARunWithNodesSaysToStartThem(t *testing.T) {
+	dir := t.TempDir()
+	printed := func(flags ...string) string {
+		var out strings.Builder
+		cmd := Command()
+		cmd.SetOut(&out)
+		cmd.SetArgs(append([]string{"init", dir}, flags...))
+		require.NoError(t, cmd.Execute())
+		return out.String()
+	}
+	require.Contains(t, printed(), "strandline server")
+	require.NotContains(t, printed("--client=billing"), "strandline server")
+	require.Contains(t, printed("--node=2=b.example"), "strandline server")
 }
 
 func TestNoCertificateOutlastsItsAuthority(t *testing.T) {
