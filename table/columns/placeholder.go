@@ -32,7 +32,7 @@ func ParsePlaceholder(setting string) (_ *Placeholder, err error) {
 	bytes := []byte(setting)
 	if digits, isHex := strings.CutPrefix(setting, "hex:"); isHex {
 		if bytes, err = hex.DecodeString(digits); err != nil {
-			return nil, errors.New("want pairs of hexadecimal digits after hex:")
+			return nil, errors.New("want hex: and then pairs of hexadecimal digits")
 		}
 	}
 	if len(bytes) == 0 {
