@@ -7,6 +7,7 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/metadata/config"
+	"strandline/metadata/image"
 	"strandline/metadata/request"
 )
 
@@ -22,13 +23,13 @@ func TestWhichValuesMakeABucketTopic(t *testing.T) {
 	f.must(alter)
 	require.Error(t, f.ask(configured("u", pathKey, "bucket")))
 	require.ErrorIs(t, f.ask(configured("v", pathKey, "Bucket")), request.ErrInvalidConfig)
-	require.False(t, f.img.HasBucketTopic())
+	require.False(t, image.Diff(image.Empty(), f.img).ShowsBucketTopic())
 
 	f.must(setting(pathKey, " bucket\t"))
 	f.must(configured("v", pathKey, " bucket "))
 	require.True(t, f.topic("t").Bucket())
 	require.True(t, f.topic("v").Bucket())
-	require.True(t, f.img.HasBucketTopic())
+	require.True(t, image.Diff(image.Empty(), f.img).ShowsBucketTopic())
 }
 
 func TestABucketTopicIsNotInternalAndNeedsAStore(t *testing.T) {

@@ -48,8 +48,8 @@ type Claim interface {
 // DeleterConfig configures the deletion of old bundles.
 type DeleterConfig struct {
 	Claim Claim
-	// Used reports whether the cluster has a bucket topic. While it is false, each broker deletes the bundles that are
-	// left, as by the last such topic or by a recovered cluster, and then lists no more.
+	// Used reports whether the cluster has had a bucket topic since this broker started. While it is false, the broker
+	// deletes only the bundles that it finds at start-up, such as those left by a recovered cluster.
 	Used func() bool
 	// Responsible reports whether this broker is the one that deletes.
 	Responsible func() bool
@@ -69,7 +69,6 @@ type deleter struct {
 	uses    uint64    // the value of Store.uses when listed was set
 	failing time.Time // since when every pass has failed; zero after a success
 	found   bool      // bundles were listed or used since the store was last seen without any
-	wasUsed bool      // Used was true when the last pass began
 	// from is the minute at which listings start, in Unix minutes; 0 lists everything. In a
 	// bucket with versioning, the minutes before it are full of delete markers.
 	from      int64
@@ -143,13 +142,10 @@ func (d *deleter) reportOutcome(err error) {
 }
 
 // listingDue reports whether it is time to list the bundles in the store. Even an idle broker lists them
-// occasionally, because other brokers write bundles that it never reads. For the same reason, one more listing follows
-// the end of the last bucket topic.
+// occasionally, because other brokers write bundles that it never reads.
 func (d *deleter) listingDue() bool {
-	if d.listed.IsZero() || d.uses != d.s.uses.Load() {
-		return true
-	}
-	return time.Since(d.listed) >= max(d.s.cfg.Settings.Retention, idleListIntervalMin) && (d.wasUsed || d.Used())
+	return d.listed.IsZero() || d.uses != d.s.uses.Load() ||
+		(d.Used() && time.Since(d.listed) >= max(d.s.cfg.Settings.Retention, idleListIntervalMin))
 }
 
 // listingStart returns the minute at which the next listing starts.
@@ -182,7 +178,6 @@ func (d *deleter) deleteExpired(ctx context.Context) error {
 	d.found = d.found || uses != d.uses
 	d.listed = time.Time{}
 	d.uses = uses
-	d.wasUsed = d.Used()
 	if err := d.protectBundlesDuringRecovery(ctx); err != nil {
 		return err
 	}

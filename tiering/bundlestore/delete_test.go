@@ -151,22 +151,6 @@ func TestWithoutBucketTopicsOnlyLeftoversAreDeleted(t *testing.T) {
 	})
 }
 
-// The writer may be gone for good, and this broker has never read its bundle.
-func TestListingsEndAfterTheLastBucketTopicAndItsBundles(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		store := mem.New()
-		b := newSweeping(t, store, "c", 5*time.Minute)
-		pass(time.Minute)
-		newBroker(t, 2, store).mustWrite(1)
-		b.unused.Store(true)
-		pass(15 * time.Minute)
-		require.Empty(t, keys(t, store, "bundles/"))
-		calls := b.faults.AllCalls()
-		pass(48 * time.Hour)
-		require.Equal(t, calls, b.faults.AllCalls())
-	})
-}
-
 func TestOnlyTheResponsibleBrokerDeletesUnderItsClaim(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := mem.New()

@@ -14,8 +14,7 @@
 // The running broker with the lowest id that holds its claim deletes the bundles. It lists
 // them ten times within the retention, or once while there are none. A listing starts at the
 // oldest minute that is not yet emptied, so it crosses few delete markers. The broker lists
-// everything at its start, when it takes the job over, and once a day. A cluster without
-// a bucket topic stops listing once no bundle is left.
+// everything at its start, when it takes the job over, and once a day.
 //
 // Invariants, besides those of broker/bucket/forward:
 //
