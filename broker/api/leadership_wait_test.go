@@ -172,7 +172,7 @@ func TestAStoredWriteWithOneAckSucceedsIfTheSuccessorHasIt(t *testing.T) {
 			if s.real[0].LogEndOffset() == 0 {
 				return false
 			}
-			s.real[0].PauseAppends(1).NoteAnswer(copied)
+			s.real[0].PauseAppends(cluster.TenureUpTo(1, 0)).NoteAnswer(copied)
 			return true
 		}
 		req := produceRequest(1, "t", s.id, map[int32][]byte{0: batch(now(), "v")})

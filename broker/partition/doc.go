@@ -133,6 +133,8 @@
 //   - P28 During a Pause, a leader's appends wait. Once Progress is not Busy, the log stays as it is until the pause ends.
 //   - P29 A leader in doubt acknowledges acks=1 only below the high watermark, or as it steps down for a successor that
 //     has the write. Min ISR never fails such a write.
+//   - P30 A leader that has yet to learn the later epochs of its tenure serves its electable followers, and pauses for the
+//     controller, as if the epoch had not risen.
 //
 // # Errors
 //

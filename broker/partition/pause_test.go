@@ -49,7 +49,7 @@ func isSync(k disktest.OpKind) bool { return k == disktest.OpSyncData }
 
 func TestAPausedWriteIsStoredOnceAllPausesHaveEnded(t *testing.T) {
 	withTrio(t, testSettings(), func(t *testing.T, c *trio, a, b, z *member) {
-		first, second := a.PauseAppends(0), a.PauseAppends(0)
+		first, second := a.PauseAppends(onlyIn(0)), a.PauseAppends(onlyIn(0))
 		done := c.writeLater(a)
 		second.End()
 		second.End()
@@ -66,7 +66,7 @@ func TestAPausedWriteIsStoredOnceAllPausesHaveEnded(t *testing.T) {
 
 func TestAPausedWriteIsNotStoredIfTheISRHasBecomeTooSmall(t *testing.T) {
 	withTrio(t, testSettings(), func(t *testing.T, c *trio, a, b, z *member) {
-		pause := a.PauseAppends(0)
+		pause := a.PauseAppends(onlyIn(0))
 		done := c.writeLater(a)
 		c.state.MinISR = 2
 		c.setISR(0)
@@ -108,22 +108,24 @@ func TestAPauseEndsWithTheLeadership(t *testing.T) {
 		ErrStorage: func(_ *trio, a *member) { a.TakeOffline(disktest.ErrInjected) },
 	} {
 		withTrio(t, testSettings(), func(t *testing.T, c *trio, a, b, z *member) {
-			pause := a.PauseAppends(0)
+			pause := a.PauseAppends(onlyIn(0))
 			done := c.writeLater(a)
 			end(c, a)
 			<-pause.Done()
 			require.ErrorIs(t, <-done, want)
-			require.Nil(t, a.PauseAppends(0))
-			require.Zero(t, a.Progress(0))
+			require.Nil(t, a.PauseAppends(onlyIn(0)))
+			require.Zero(t, a.Progress(onlyIn(0)))
 		})
 	}
 }
 
+func onlyIn(epoch cluster.LeaderEpoch) cluster.Tenure { return cluster.TenureUpTo(epoch, 0) }
+
 func TestOnlyTheLeaderOfThatEpochPauses(t *testing.T) {
 	withTrio(t, testSettings(), func(t *testing.T, c *trio, a, b, z *member) {
-		require.Nil(t, b.PauseAppends(0))
-		require.Nil(t, a.PauseAppends(1))
-		require.Zero(t, a.Progress(1))
+		require.Nil(t, b.PauseAppends(onlyIn(0)))
+		require.Nil(t, a.PauseAppends(onlyIn(1)))
+		require.Zero(t, a.Progress(onlyIn(1)))
 	})
 }
 
@@ -131,7 +133,7 @@ func TestADrainedLeaderHasAnsweredEveryWrite(t *testing.T) {
 	withTrio(t, testSettings(), func(t *testing.T, c *trio, a, b, z *member) {
 		successors := []cluster.BrokerID{1}
 		ack := c.write(a, 3)
-		defer a.PauseAppends(0).End()
+		defer a.PauseAppends(onlyIn(0)).End()
 		c.fetch(2, b)
 		want := handover.Progress{
 			Leading:    true,
@@ -139,10 +141,10 @@ func TestADrainedLeaderHasAnsweredEveryWrite(t *testing.T) {
 			Replicated: cluster.NoOffset,
 			Followers:  []handover.Follower{{ID: 1, End: 3}},
 		}
-		require.Equal(t, want, a.Progress(0))
+		require.Equal(t, want, a.Progress(onlyIn(0)))
 		require.False(t, answered(ack))
 		c.fetch(2, z)
-		require.True(t, a.Progress(0).Drained(successors))
+		require.True(t, a.Progress(onlyIn(0)).Drained(successors))
 		require.NoError(t, ack.Err())
 	})
 }
@@ -151,12 +153,12 @@ func TestAnAppendOnAHungDiskKeepsAPausedLeaderBusy(t *testing.T) {
 	withTrio(t, testSettings(), func(t *testing.T, c *trio, a, b, z *member) {
 		release := a.hang(disktest.OpKind.Mutates)
 		done := c.writeLater(a)
-		defer a.PauseAppends(0).End()
-		require.True(t, a.Progress(0).Busy)
+		defer a.PauseAppends(onlyIn(0)).End()
+		require.True(t, a.Progress(onlyIn(0)).Busy)
 		release()
 		require.NoError(t, <-done)
-		require.False(t, a.Progress(0).Busy)
-		require.EqualValues(t, 1, a.Progress(0).End)
+		require.False(t, a.Progress(onlyIn(0)).Busy)
+		require.EqualValues(t, 1, a.Progress(onlyIn(0)).End)
 	})
 }
 
@@ -168,13 +170,13 @@ func TestAPauseWaitsForSyncsUnlessTheDiskIsFull(t *testing.T) {
 		_, _, err := a.Append(AppendRequest{Records: c.batch(1), RequiredAcks: -1, FlushLater: true})
 		require.NoError(t, err)
 		c.fetch(2, b, z)
-		defer a.PauseAppends(0).End()
-		require.True(t, a.Progress(0).Busy)
+		defer a.PauseAppends(onlyIn(0)).End()
+		require.True(t, a.Progress(onlyIn(0)).Busy)
 		a.full = true
-		require.False(t, a.Progress(0).Busy)
+		require.False(t, a.Progress(onlyIn(0)).Busy)
 		a.full = false
 		release() // the writer has started no sync
-		require.False(t, a.Progress(0).Busy)
+		require.False(t, a.Progress(onlyIn(0)).Busy)
 		require.EqualValues(t, 1, a.HighWatermark())
 	})
 }
@@ -189,7 +191,7 @@ func TestAWriteWithOneAckSucceedsIfTheSuccessorHasIt(t *testing.T) {
 		c.fetch(2, b)
 		lost, lostAck := c.writeWithOneAck(a)
 		require.False(t, a.HandedOver(copied))
-		a.PauseAppends(0).NoteAnswer(a.Progress(0).Furthest(1))
+		a.PauseAppends(onlyIn(0)).NoteAnswer(a.Progress(onlyIn(0)).Furthest(1))
 		a.Resign()
 		require.NoError(t, copiedAck.Err())
 		require.ErrorIs(t, uncommitted.Err(), ErrNotLeader, "acks=all succeeds only below the high watermark")
@@ -203,7 +205,7 @@ func TestAWriteWithOneAckSucceedsIfTheSuccessorHasIt(t *testing.T) {
 
 // doubt has a leader answer, and lets its pause run out.
 func (m *member) doubt() *Pause {
-	pause := m.PauseAppends(m.Role().LeaderEpoch)
+	pause := m.PauseAppends(onlyIn(m.Role().LeaderEpoch))
 	pause.NoteAnswer(m.LogEndOffset())
 	pause.End()
 	return pause
@@ -284,8 +286,8 @@ func TestASyncThatEndsAfterTheAnswerAcknowledgesNothing(t *testing.T) {
 		_, copied := c.writeWithOneAck(a)
 		c.fetch(2, b)
 		_, lost := c.writeWithOneAck(a)
-		pause := a.PauseAppends(0)
-		pause.NoteAnswer(a.Progress(0).Furthest(1))
+		pause := a.PauseAppends(onlyIn(0))
+		pause.NoteAnswer(a.Progress(onlyIn(0)).Furthest(1))
 		pause.End()
 		release()
 		require.False(t, answered(lost))
@@ -297,7 +299,7 @@ func TestASyncThatEndsAfterTheAnswerAcknowledgesNothing(t *testing.T) {
 
 func TestAnAnswerAfterTheLeadershipLeavesNoDoubt(t *testing.T) {
 	withTrio(t, testSettings(), func(t *testing.T, c *trio, a, b, z *member) {
-		pause := a.PauseAppends(0)
+		pause := a.PauseAppends(onlyIn(0))
 		a.Resign()
 		pause.NoteAnswer(0)
 		require.False(t, pause.InDoubt())

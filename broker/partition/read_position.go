@@ -2,6 +2,7 @@ package partition
 
 import (
 	"errors"
+	"slices"
 
 	"strandline/internal/cluster"
 )
@@ -21,6 +22,8 @@ type FetchPosition struct {
 	Bucket bool
 	// MissingBasis is Partition.MissingBasis, for the leader to check.
 	MissingBasis CompactionBasis
+	// SameLeaderEpochs is the number of epochs before LeaderEpoch in which the leader may serve this fetch too (P30).
+	SameLeaderEpochs cluster.LeaderEpoch
 }
 
 // FetchPosition returns the position for the follower's next fetch, or false unless the replica is online and follows a
@@ -41,6 +44,10 @@ func (rd *reader) FetchPosition() (FetchPosition, bool) {
 		Unsynced:       rd.fetchPositionNeedsSync(b),
 		Bucket:         rd.settings.Load().Bucket,
 		MissingBasis:   rd.MissingBasis(),
+	}
+	// Another follower may have been removed and added again. A leader that is behind would take it for one with all records.
+	if slices.Contains(r.ISR, rd.cfg.Self) || slices.Contains(r.ELR, rd.cfg.Self) {
+		at.SameLeaderEpochs = r.SameLeaderEpochs
 	}
 	return at, true
 }

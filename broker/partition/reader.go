@@ -22,7 +22,7 @@ type reader struct {
 // Read reads the local log and never blocks on the remote tier. The result is empty if the offset lies between the
 // reader's limit (the high watermark or last stable offset) and the log end offset.
 func (rd *reader) Read(req ReadRequest) (ReadResult, error) {
-	r, err := rd.requireReadableRole(req.CurrentLeaderEpoch, rd.followerMayServe(req))
+	r, err := rd.requireReadableRole(rd.epochToServe(req), rd.followerMayServe(req))
 	if err != nil {
 		return ReadResult{}, err
 	}
@@ -47,6 +47,16 @@ func (rd *reader) Read(req ReadRequest) (ReadResult, error) {
 		result = rd.withWatermarks(req, rd.bounds(), result)
 	}
 	return result, err
+}
+
+// epochToServe returns the leader epoch under which a read is checked. A follower can be ahead of its leader within one
+// tenure. Refusing it would strand the leader's writes with acks=1, and a planned move would lose them (P30).
+func (rd *reader) epochToServe(req ReadRequest) cluster.LeaderEpoch {
+	epoch := rd.role.Load().LeaderEpoch
+	if cluster.TenureUpTo(req.CurrentLeaderEpoch, req.SameLeaderEpochs).Has(epoch) {
+		return epoch
+	}
+	return req.CurrentLeaderEpoch
 }
 
 // followerMayServe reports whether a follower may answer a consumer's read. Offsets past its log are left to the

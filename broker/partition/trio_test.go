@@ -228,6 +228,7 @@ func (tr *trio) ask(m *member, maxBytes int) {
 		Replica:            m.id,
 		ReplicaEpoch:       m.epoch,
 		ReplicaLogStart:    at.LogStartOffset,
+		SameLeaderEpochs:   at.SameLeaderEpochs,
 		MissingBasis:       at.MissingBasis,
 	})
 	records := bytesOf(tr.t, &r)

@@ -41,6 +41,9 @@ const (
 	// tagRenewal is an empty tagged field of a partition in a request. It says that the follower has sent this offset
 	// before, and still takes the answer to that (R9).
 	tagRenewal = 10_006
+	// tagSameLeaderEpochs is a tagged field of a partition in a request. It has FetchPosition.SameLeaderEpochs, unless
+	// that is 0.
+	tagSameLeaderEpochs = 10_007
 
 	codeNone int16 = 0
 )
@@ -90,7 +93,18 @@ func addFetchPosition(
 	if at.MissingBasis.End > 0 {
 		added.UnknownTags.Set(tagBasis, appendBasis(nil, at.MissingBasis))
 	}
+	if at.SameLeaderEpochs > 0 {
+		added.UnknownTags.Set(tagSameLeaderEpochs, kbin.AppendInt32(nil, int32(at.SameLeaderEpochs)))
+	}
 	return added
+}
+
+func sameLeaderEpochsOf(tags *kmsg.Tags) cluster.LeaderEpoch {
+	value, _ := tagOf(tags, tagSameLeaderEpochs)
+	if len(value) != 4 {
+		return 0
+	}
+	return cluster.LeaderEpoch(binary.BigEndian.Uint32(value))
 }
 
 func markRenewal(a *kmsg.FetchRequestTopicPartition) { a.UnknownTags.Set(tagRenewal, nil) }
@@ -110,6 +124,7 @@ func toReadRequest(a *kmsg.FetchRequestTopicPartition, follower cluster.BrokerID
 		Replica:            follower,
 		ReplicaLogStart:    cluster.Offset(a.LogStartOffset),
 		TakesReferences:    takesReferences,
+		SameLeaderEpochs:   sameLeaderEpochsOf(&a.UnknownTags),
 		MissingBasis:       basisOf(&a.UnknownTags),
 	}
 }

@@ -25,6 +25,7 @@ func TestTheLeaderLearnsTheWholePosition(t *testing.T) {
 			at.LastEpoch = 3
 			at.LogStartOffset = 5
 			at.MissingBasis = basis
+			at.SameLeaderEpochs = 2
 		}
 		leader.become(1, 4)
 		follower.become(1, 4)
@@ -37,6 +38,7 @@ func TestTheLeaderLearnsTheWholePosition(t *testing.T) {
 			Replica:            2,
 			ReplicaEpoch:       7,
 			ReplicaLogStart:    5,
+			SameLeaderEpochs:   2,
 			MissingBasis:       basis,
 		}, <-requests)
 	})

@@ -249,7 +249,7 @@ func TestALeaderTakesTheLargestRequestOfAFollower(t *testing.T) {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version, req.ReplicaState.ID = fetchVersion, 2
 	for i := range int32(defaultPartitionsPerFetchMax) {
-		at := partition.FetchPosition{MissingBasis: partition.CompactionBasis{End: 1}}
+		at := partition.FetchPosition{MissingBasis: partition.CompactionBasis{End: 1}, SameLeaderEpochs: 1}
 		markRenewal(addFetchPosition(req, cluster.TopicPartition{Partition: i}, at, 1, true))
 	}
 	_, err := decodeRequest(kmsg.NewRequestFormatter().AppendRequest(nil, req, 0)[frameLengthBytes:],

@@ -54,6 +54,7 @@ func (l *Leaders) ledHere() (leaders []*leader) {
 			e := &leader{target: cluster.NoOffset}
 			e.Partition = cluster.TopicPartition{Topic: topic.ID, Partition: int32(n)}
 			e.LeaderEpoch = p.LeaderEpoch
+			e.SameLeaderEpochs = p.SameLeaderEpochs
 			if e.replica, _ = l.cfg.Replica(e.Partition); e.replica != nil {
 				leaders = append(leaders, e)
 			}
@@ -76,7 +77,7 @@ func (l *Leaders) laggingFollowers(e *leader) []cluster.BrokerID {
 	if !ok {
 		return nil
 	}
-	progress := e.replica.Progress(p.LeaderEpoch) // the epoch also rises when a follower is removed
+	progress := e.replica.Progress(cluster.TenureUpTo(p.LeaderEpoch, p.SameLeaderEpochs))
 	if !progress.Leading {
 		return nil
 	}

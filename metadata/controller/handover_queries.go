@@ -135,9 +135,10 @@ func (c *Controller) appendQuestion(questions []handover.Question, h *pendingHan
 		return questions
 	}
 	return append(questions, handover.Question{
-		Partition:   h.partition,
-		LeaderEpoch: p.LeaderEpoch,
-		Successors:  h.successors,
+		Partition:        h.partition,
+		LeaderEpoch:      p.LeaderEpoch,
+		SameLeaderEpochs: p.SameLeaderEpochs,
+		Successors:       h.successors,
 	})
 }
 
@@ -220,7 +221,10 @@ func (c *Controller) OnPaused(q handover.Query, answers []handover.Answer, now t
 			continue
 		}
 		h.inLine = h.inLine && q.Insist
-		if paused[asked.Partition] == nil || p.LeaderEpoch != asked.LeaderEpoch {
+		// A leader stays paused if its epoch rises without an election. A change that insists does not ask again, and would
+		// elect without knowing the longest log.
+		sameTenure := cluster.TenureUpTo(p.LeaderEpoch, p.SameLeaderEpochs).Has(asked.LeaderEpoch)
+		if paused[asked.Partition] == nil || !sameTenure {
 			c.handovers.enqueue(h)
 			continue
 		}

@@ -151,6 +151,24 @@ func TestAPreferredElectionIsAnsweredOnceTheLeaderHasMoved(t *testing.T) {
 	require.Empty(t, f.c.handovers.byPartition)
 }
 
+// A leader with a stalled disk may still be in the earlier epoch.
+func TestAQuestionNamesTheLeadersWholeTenure(t *testing.T) {
+	f := ledByTheSecond(t)
+	f.must(move(1, 2))
+	f.begin(election(request.ElectPreferred))
+	epoch := f.part().LeaderEpoch
+	require.Equal(t, cluster.Tenure{First: epoch - 1, Last: epoch}, f.answer(drained(1)).Questions[0].Tenure())
+}
+
+func TestAnAnswerCountsOnlyInTheTenureOfItsQuestion(t *testing.T) {
+	f := ledByTheSecond(t)
+	f.begin(election(request.ElectPreferred))
+	f.must(move(1, 2))
+	f.answer(drained(1, 3))
+	f.has("leader=1")
+	require.NoError(t, f.outcome())
+}
+
 func TestOnlyACurrentAnswerOfADrainedLeaderCounts(t *testing.T) {
 	busy := drained(1, 3)
 	busy.Busy = true
@@ -161,10 +179,6 @@ func TestOnlyACurrentAnswerOfADrainedLeaderCounts(t *testing.T) {
 		"another follower lags": func(f *pausingFleet) { f.answer(lagging(map[cluster.BrokerID]cluster.Offset{1: 10, 3: 9})) },
 		"the leader may have resumed": func(f *pausingFleet) {
 			f.tickFor(handover.ValidFor, f.running...)
-			f.answer(drained(1, 3))
-		},
-		"the leader epoch has risen": func(f *pausingFleet) {
-			f.must(move(1, 2))
 			f.answer(drained(1, 3))
 		},
 	} {

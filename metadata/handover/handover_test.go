@@ -34,12 +34,12 @@ func TestWireFormIsStable(t *testing.T) {
 	const partition = `{"Topic":[1,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0],"Partition":2}`
 	tp := cluster.TopicPartition{Topic: cluster.TopicID{1}, Partition: 2}
 	query, err := json.Marshal(
-		Query{QueryID{7, 8}, 1, []Question{{tp, 3, []cluster.BrokerID{4}, 9}}, true, true, time.Unix(1, 0)},
+		Query{QueryID{7, 8}, 1, []Question{{tp, 3, 2, []cluster.BrokerID{4}, 9}}, true, true, time.Unix(1, 0)},
 	)
 	require.NoError(t, err)
 	require.JSONEq(
 		t,
-		`{"ID":{"Epoch":7,"Number":8},"Broker":1,"Insist":true,"Resume":true,"Questions":[{"Partition":`+partition+`,"LeaderEpoch":3,"Successors":[4],"PartitionEpoch":9}]}`,
+		`{"ID":{"Epoch":7,"Number":8},"Broker":1,"Insist":true,"Resume":true,"Questions":[{"Partition":`+partition+`,"LeaderEpoch":3,"SameLeaderEpochs":2,"Successors":[4],"PartitionEpoch":9}]}`,
 		string(query),
 	)
 	answer, err := json.Marshal(Answer{tp, Progress{true, true, 6, 5, []Follower{{4, 5}}}})

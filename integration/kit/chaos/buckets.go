@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/integration/kit/history"
-	"strandline/metadata/image"
 )
 
 // A plan with Buckets puts the nodes into three zones, and gives its topics write.path=bucket.
@@ -86,34 +85,10 @@ func (r *run) startBucket(ctx context.Context, p *partition, pace time.Duration)
 	r.spawn(ctx, p, 2*pace, newProducer(5).sendPipelined)
 	if p.flips {
 		r.spawn(ctx, p, 8*r.plan.Pace, func(w *worker) error {
-			r.flipping.Add(1)
-			defer r.flipping.Add(-1)
-			if !r.flipsHeld.Load() {
-				r.flip(w.client, pick(w.rng, append(slices.Clone(w.at.Replicas), 1)...), p)
-			}
+			r.flip(w.client, pick(w.rng, append(slices.Clone(w.at.Replicas), 1)...), p)
 			return nil
 		})
 	}
-}
-
-// holdFlips stops the switches of write.path until release is called, and waits until every node knows the last one.
-func (e episode) holdFlips() (release func()) {
-	e.flipsHeld.Store(true)
-	e.await("waiting for the last switch of write.path", func() error {
-		if e.flipping.Load() > 0 {
-			return errors.New("one is under way")
-		}
-		return nil
-	})
-	imageOf := func(node int32) *image.Image { return e.cluster.(Controlled).Metadata(node).Image() }
-	last := imageOf(e.activeController()).Index()
-	e.await("waiting until every node knows that switch", func() error {
-		if slices.ContainsFunc(e.nodes, func(node int32) bool { return imageOf(node).Index() < last }) {
-			return errors.New("a node is behind")
-		}
-		return nil
-	})
-	return func() { e.flipsHeld.Store(false) }
 }
 
 // flip switches a topic to the other write path.

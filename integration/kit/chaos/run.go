@@ -32,8 +32,6 @@ type run struct {
 	draining   atomic.Bool            // idempotent producers start no new batch
 	hurrying   atomic.Bool            // retrying producers write at their full pace
 	strained   atomic.Pointer[strain] // nil unless a planned operation meets slow disks
-	flipping   atomic.Int32           // switches of write.path that are under way
-	flipsHeld  atomic.Bool            // no such switch may begin
 
 	transactions   atomic.Int32 // the number of the last one
 	secondProtocol atomic.Bool  // producers believe that transaction.version is 2

@@ -28,11 +28,6 @@ type strain struct {
 
 // underStrain slows disks down for f.Amount, and runs an operation meanwhile. The operation must not block.
 func (e episode) underStrain(s strain, f Fault, nodes []int32, operation func()) {
-	if f.SyncsOnly {
-		// A switch raises the leader epoch. Followers that know the new one cannot fetch from a leader that has yet to
-		// store it, so its writes with acks=1 could be lost. docs/known-issues.md names that.
-		defer e.holdFlips()()
-	}
 	e.strained.Store(&s)
 	defer e.strained.Store(nil)
 	e.hurried(func() {
