@@ -4,21 +4,46 @@ import (
 	"errors"
 	"fmt"
 
+	"strandline/internal/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 )
 
-// ErrACLsUnenforced stops a broker through which other machines could bypass the cluster's ACLs.
-var ErrACLsUnenforced = errors.New("the cluster has ACLs, but this broker has no authorizer")
+var (
+	// ErrACLsUnenforced stops a broker through which other machines could bypass the cluster's ACLs.
+	ErrACLsUnenforced = errors.New("the cluster has ACLs, but this broker has no authorizer")
+	// ErrAuthorizerLost stops such a broker in a cluster without ACLs, whose records only super users could read.
+	ErrAuthorizerLost = errors.New("this broker had an authorizer, but has none now")
+)
 
-// CheckACLsEnforced returns an ErrACLsUnenforced with its remedy if the broker must not serve a cluster with this
+// CheckACLsEnforced returns one of those errors with its remedy if the broker must not serve a cluster with this
 // metadata.
 func CheckACLsEnforced(img *image.Image, b *config.Broker) error {
-	if img.Access().ACLs.Len() == 0 {
+	var why error
+	switch {
+	case img.Access().ACLs.Len() > 0:
+		why = ErrACLsUnenforced
+	case IsClosed(img, b):
+		why = ErrAuthorizerLost
+	default:
 		return nil
 	}
 	if listener := b.ExposedListener(); listener != "" {
-		return fmt.Errorf("%w and listens beyond loopback, at %s. %s", ErrACLsUnenforced, listener, b.ExposureRemedy())
+		return fmt.Errorf("%w and listens beyond loopback, at %s. %s", why, listener, b.ExposureRemedy())
 	}
 	return nil
+}
+
+// IsClosed reports whether a broker registers config.ClosedFeature. Only authorizer.report.only takes that back. So a
+// start on loopback without an authorizer does not open the way for one on other addresses.
+func IsClosed(img *image.Image, b *config.Broker) bool {
+	if b.Authorizer {
+		return !b.AuthorizerReportOnly
+	}
+	registered, exists := img.Broker(cluster.BrokerID(b.NodeID))
+	if !exists {
+		return false
+	}
+	_, closed := registered.Features[config.ClosedFeature]
+	return closed
 }

@@ -113,6 +113,25 @@ func TestABrokerWithoutItsAuthorizerStartsOnlyOnLoopbackOrOnPurpose(t *testing.T
 	requirePayroll(t, s)
 }
 
+// Without any ACL, only super users can read. Attached topics and those of `tier recover --topic` come without ACLs too.
+func TestABrokerWithoutACLsCannotLoseItsAuthorizer(t *testing.T) {
+	t.Parallel()
+	s := setAll(kit.New(t, t.TempDir(), nil), withAuthorizer)
+	s.MustStart()
+	commandEnds(t, s, 0, "topic create payroll")
+	commandEnds(t, s, 0, "produce payroll")
+	require.Zero(t, s.Stop())
+	dropAuthorizer(s)
+	s.MustStart()
+	require.Zero(t, s.Stop())
+
+	setAll(s, onAllAddresses).Spawn()
+	require.Equal(t, 2, s.Wait(kit.ClusterTimeout))
+	require.Contains(t, s.Log(), "this broker had an authorizer, but has none now")
+	setAll(s, linesOf(t, s.Log())).MustStart()
+	requirePayroll(t, s)
+}
+
 func TestOneBrokerOfThreeCannotDropTheACLs(t *testing.T) {
 	t.Parallel()
 	c := kit.NewCluster(t, 3, withAuthorizer).WithDefaultTimeouts()

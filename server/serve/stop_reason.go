@@ -45,7 +45,10 @@ func (n *Node) reportFailedStart(ctx context.Context, err error) {
 // stopReason words a fatal error for other nodes. It never copies the error's text, which can quote a stored key, a
 // credential or a URL. It has only fixed words, a file's path and the system's error.
 func stopReason(err error) string {
-	for _, known := range []error{lifecycle.ErrNodeIDTaken, lifecycle.ErrACLsUnenforced, node.ErrDiverged, node.ErrDamaged} {
+	for _, known := range []error{
+		lifecycle.ErrNodeIDTaken, lifecycle.ErrACLsUnenforced, lifecycle.ErrAuthorizerLost,
+		node.ErrDiverged, node.ErrDamaged,
+	} {
 		if errors.Is(err, known) {
 			return known.Error()
 		}

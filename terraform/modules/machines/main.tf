@@ -43,6 +43,12 @@ locals {
       "authorizer.class.name"                    = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
     }
   }
+  # A broker that has had an authorizer, or finds ACLs, admits everybody only with these.
+  opened_settings = var.convert_to != "insecure" ? {} : {
+    "authorizer.class.name"  = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+    "authorizer.report.only" = "true"
+    "super.users"            = "User:ANONYMOUS"
+  }
   admin_scheme = local.secure ? "https" : "http"
 
   registry_settings = var.schema_registry ? { "schema.registry.listeners" = "${local.admin_scheme}://0.0.0.0:8081" } : {}
@@ -67,7 +73,7 @@ locals {
       "remote.store.region"     = local.s3 ? var.store.region : null
       "remote.store.endpoint"   = var.store.endpoint
       "remote.store.path.style" = var.store.endpoint == null ? null : tostring(var.store.path_style)
-    }, local.secure_listeners[id])
+    }, local.secure_listeners[id], local.opened_settings)
   }
 
   properties = {

@@ -1,0 +1,62 @@
+package lifecycle
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/metadata/command"
+	"strandline/metadata/config"
+	"strandline/metadata/image"
+	"strandline/metadata/request"
+)
+
+// afterStarts returns the metadata of a cluster without ACLs, in which broker 1 has started with each of these settings.
+func afterStarts(t *testing.T, starts ...config.Broker) *image.Image {
+	img := image.Empty()
+	for i, b := range starts {
+		registered := command.BrokerRegistered{ID: 1, Features: map[string]request.FeatureRange{}}
+		if IsClosed(img, &b) {
+			registered.Features[config.ClosedFeature] = request.FeatureRange{}
+		}
+		records := []command.Record{registered}
+		if i == 0 {
+			records = []command.Record{command.ControllerStarted{Node: 1}, registered}
+		}
+		var err error
+		img, _, err = img.Apply(image.Position{Index: uint64(i + 1), Term: 1},
+			command.Command{Level: 1, ControllerEpoch: 1, Sequence: uint64(i), Records: records})
+		require.NoError(t, err)
+	}
+	return img
+}
+
+func TestABrokerThatHadAnAuthorizerOpensOnlyOnPurpose(t *testing.T) {
+	parse := func(text string) config.Broker {
+		b, _, err := config.ParseBroker(keysOf("node.id=1 " + text))
+		require.NoError(t, err)
+		return b
+	}
+	const authorizer = "authorizer.class.name=" + config.StandardAuthorizer + " super.users=User:ANONYMOUS"
+	var (
+		local      = parse("")
+		exposed    = parse("listeners=PLAINTEXT://h:9092")
+		closed     = parse("listeners=PLAINTEXT://h:9092 " + authorizer)
+		reportOnly = parse("listeners=PLAINTEXT://h:9092 authorizer.report.only=true " + authorizer)
+	)
+	for name, c := range map[string]struct {
+		before []config.Broker
+		now    config.Broker
+		want   error
+	}{
+		"a first start":          {nil, exposed, nil},
+		"always open":            {[]config.Broker{exposed}, exposed, nil},
+		"lost settings":          {[]config.Broker{closed}, exposed, ErrAuthorizerLost},
+		"on loopback":            {[]config.Broker{closed}, local, nil},
+		"by way of loopback":     {[]config.Broker{closed, local}, exposed, ErrAuthorizerLost},
+		"the remedy":             {[]config.Broker{closed}, reportOnly, nil},
+		"open after that remedy": {[]config.Broker{closed, reportOnly}, exposed, nil},
+	} {
+		require.ErrorIs(t, CheckACLsEnforced(afterStarts(t, c.before...), &c.now), c.want, name)
+	}
+}
