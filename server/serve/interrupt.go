@@ -31,3 +31,14 @@ func runInterruptibly(ctx context.Context, step func() error) error {
 		return errAbandoned
 	}
 }
+
+// stopMax ends a stop whose disk or file store hangs. It is far above shutdownTimeout, because the last syncs of a busy
+// volume can take tens of seconds, and still make the stop orderly.
+const stopMax = time.Minute
+
+// runStop returns the result of an orderly stop, or errAbandoned after stopMax.
+func runStop(stop func() error) error {
+	ctx, cancel := context.WithTimeout(context.Background(), stopMax-abandonAfter)
+	defer cancel()
+	return runInterruptibly(ctx, stop)
+}

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"strandline/internal/chans"
 )
 
 func TestOnlyAnInterruptedStepIsAbandoned(t *testing.T) {
@@ -32,5 +34,20 @@ func TestOnlyAnInterruptedStepIsAbandoned(t *testing.T) {
 			return nil
 		}
 		require.ErrorIs(t, runInterruptibly(ctx, storeFails), errAbandoned)
+	})
+}
+
+func TestASlowStopEndsInOrderAndAHungOneIsAbandoned(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		takes := func(d time.Duration) func() error {
+			return func() error {
+				chans.Sleep(t.Context(), d)
+				return io.EOF
+			}
+		}
+		require.ErrorIs(t, runStop(takes(stopMax-1)), io.EOF)
+		began := time.Now()
+		require.ErrorIs(t, runStop(takes(time.Hour)), errAbandoned)
+		require.Equal(t, stopMax, time.Since(began))
 	})
 }
