@@ -61,7 +61,9 @@ func (h *Handler) configValues(
 		if !ok {
 			return nil, outcome{code: codeUnknownTopicOrPartition}
 		}
-		return h.describeTopicConfigs(img, h.configLayers(img, t)), outcome{}
+		layers := h.configLayers(img, t)
+		layers.MinISRByDefault = t.LowestMinISR()
+		return h.describeTopicConfigs(img, layers), outcome{}
 	case kmsg.ConfigResourceTypeBroker:
 		layers := h.configLayers(img, nil)
 		if asked.ResourceName == "" {

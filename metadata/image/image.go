@@ -104,6 +104,15 @@ type Partition struct {
 	SameLeaderEpochs cluster.LeaderEpoch
 }
 
+// LowestMinISR returns the min ISR that holds for all partitions. By default, it depends on each one's replicas.
+func (t *Topic) LowestMinISR() int32 {
+	lowest := t.Partitions[0].MinISR
+	for _, p := range t.Partitions {
+		lowest = min(lowest, p.MinISR)
+	}
+	return lowest
+}
+
 // Broker is one registered broker.
 type Broker struct {
 	ID          cluster.BrokerID
