@@ -46,8 +46,8 @@ func TestLossesOfAChange(t *testing.T) {
 		{has: "cleanup.policy=compact", set: "delete.retention.ms=1", loss: "tombstones"},
 		{has: "cleanup.policy=compact min.compaction.lag.ms=9", reset: "min.compaction.lag.ms", loss: "older records"},
 		{set: "delete.retention.ms=1"},
-		{set: "remote.storage.enable=false", loss: "only in the bucket"},
-		{has: "remote.storage.enable=true", reset: "remote.storage.enable", loss: "only in the bucket"},
+		{set: "remote.storage.enable=false", loss: "its objects are deleted"},
+		{has: "remote.storage.enable=true", reset: "remote.storage.enable", loss: "its objects are deleted"},
 	} {
 		l := config.Layers{
 			Topic:           map[string]string{},

@@ -68,7 +68,10 @@ func (r Retention) Losses(after Retention) (losses []string) {
 	add(after.compacts && !r.compacts, "Compaction starts: it keeps only the last record of each key.")
 	add(after.compacts && after.uncompacted < r.uncompacted, "Compaction removes the older records of a key sooner.")
 	add(after.compacts && after.tombstones < r.tombstones, "Compaction removes tombstones sooner.")
-	add(r.tiered && !after.tiered, "The tier is turned off: records that are only in the bucket are deleted.")
+	add(
+		r.tiered && !after.tiered,
+		"The tier is turned off: its objects are deleted, and only the records on the disks stay.",
+	)
 	return losses
 }
 

@@ -21,7 +21,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Prometheus gets metrics from no node of {{ or $labels.job \"Strandline\" }}."
-          remedy: "Start the nodes, and check that the scrape targets match admin.listeners, which is on loopback by default. For a retired cluster or a renamed job, remove the old targets and silence this alert for a day."
+          remedy: "Start the nodes, and check that the scrape targets match admin.listeners, which is on loopback by default. For a retired cluster, or a job with a new name or namespace, remove the old targets and silence this alert for a day. If the job is no cluster, rename it. After your last cluster, remove this rule."
 
       - alert: StrandlineNodeDown
         expr: |

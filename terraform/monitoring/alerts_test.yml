@@ -14,7 +14,7 @@ tests:
           - exp_labels: {severity: critical, job: strandline}
             exp_annotations:
               summary: "Prometheus gets metrics from no node of strandline."
-              remedy: "Start the nodes, and check that the scrape targets match admin.listeners, which is on loopback by default. For a retired cluster or a renamed job, remove the old targets and silence this alert for a day."
+              remedy: "Start the nodes, and check that the scrape targets match admin.listeners, which is on loopback by default. For a retired cluster, or a job with a new name or namespace, remove the old targets and silence this alert for a day. If the job is no cluster, rename it. After your last cluster, remove this rule."
       - {alertname: StrandlineNoMetrics, eval_time: 160m, exp_alerts: []}
 
   - name: no node was ever scraped
@@ -28,7 +28,7 @@ tests:
           - exp_labels: {severity: critical}
             exp_annotations:
               summary: "Prometheus gets metrics from no node of Strandline."
-              remedy: "Start the nodes, and check that the scrape targets match admin.listeners, which is on loopback by default. For a retired cluster or a renamed job, remove the old targets and silence this alert for a day."
+              remedy: "Start the nodes, and check that the scrape targets match admin.listeners, which is on loopback by default. For a retired cluster, or a job with a new name or namespace, remove the old targets and silence this alert for a day. If the job is no cluster, rename it. After your last cluster, remove this rule."
 
   - name: dead clusters beside one that works
     interval: 1m

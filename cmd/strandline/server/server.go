@@ -89,7 +89,7 @@ func Command(version, commit string, console func() *httpauth.Pages) *cobra.Comm
 	f.StringArrayVar(&files, "config", nil, "properties or YAML file; may be given several times, the last one wins")
 	f.StringArrayVar(&sets, "set", nil, "key=value; may be given several times")
 	f.BoolVar(&checkConfig, "check-config", false,
-		"print every effective key with its value and source, touch nothing, and end")
+		"print every effective key with its value and source, and end; it reads no data, which can still refuse a start")
 	f.BoolVar(&dev, "dev", false, "use the defaults for development and tests; the data is temporary without --data-dir")
 	f.StringVar(&dataDir, "data-dir", "", "`FOLDER` in which --dev keeps its data")
 	f.StringVar(&awaited, "await-config", "",
