@@ -123,6 +123,8 @@ func TestChartGivesWritersTheirOwnKeysAndRights(t *testing.T) {
 	writer := fmt.Sprint(objects["Deployment/strandline-table-lake"])
 	require.Contains(t, writer, "secretName:strandline-table-lake")
 	require.NotContains(t, writer, "strandline-security")
+	require.NotContains(t, writer, "strandline-settings")
+	require.Contains(t, fmt.Sprint(objects["StatefulSet/strandline"]), "strandline-settings")
 	require.Equal(t, "strandline-prometheus",
 		chartField(objects, "ServiceMonitor/strandline", "spec", "endpoints", 0, "tlsConfig", "keySecret", "name"))
 	for name := range objects {

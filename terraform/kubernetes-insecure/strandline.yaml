@@ -154,6 +154,7 @@ spec:
           # The store's credentials, and any STRANDLINE_ variables.
           envFrom:
             - secretRef: {name: strandline-store, optional: true}
+            - secretRef: {name: strandline-settings, optional: true}
           ports:
             - {name: kafka, containerPort: 9092}
             - {name: controller, containerPort: 9093}
