@@ -65,7 +65,7 @@ variable "settings" {
 
   validation {
     condition     = !anytrue([for key in keys(var.settings) : can(regex("(?i)secret|password|access\\.key|jaas|keystore\\.key|passphrase|\\.token$|user\\.info$|certificate\\.chain|truststore\\.certificates", key))])
-    error_message = "Settings must not hold credentials, because Terraform's state is not secret. Give them as STRANDLINE_ variables in the Secret strandline-store."
+    error_message = "Settings must not hold credentials, because Terraform's state is not secret. Give them as STRANDLINE_ variables in the Secret strandline-settings."
   }
   validation {
     condition     = !anytrue([for key in keys(var.settings) : contains(["remote.store.url", "remote.store.endpoint"], lower(key))])
@@ -95,7 +95,7 @@ variable "values" {
   }
   validation {
     condition     = !anytrue(try([for variable in var.values.extraEnv : can(variable.value) && can(regex("(?i)(_|^)(password|passphrase|secret|token|secret_key|secret_access_key|jaas_config|user_info|keystore_key|certificate_chain|truststore_certificates)$", variable.name))], []))
-    error_message = "extraEnv must not hold credentials, because Terraform's state is not secret. Use valueFrom, or the Secret strandline-store."
+    error_message = "extraEnv must not hold credentials, because Terraform's state is not secret. Use valueFrom, or the Secret strandline-settings."
   }
   validation {
     condition     = !anytrue(try([for variable in var.values.extraEnv : startswith(variable.name, "STRANDLINE_REMOTE_STORE_")], []))
