@@ -187,12 +187,17 @@ func (b bucketFlags) await(cmd *cobra.Command, url string, get fileSource) (file
 	return b.repeat(cmd, sharedKeys{store, marker.Load}, get)
 }
 
+var errNoKeysBucket = fmt.Errorf("%w; `terraform output fetch_admin_files` has the URL", objstore.ErrNoBucket)
+
 // repeat calls get until it succeeds, fails for good, or the time is up. It prints each new reason for the wait.
 func (b bucketFlags) repeat(cmd *cobra.Command, keys sharedKeys, get fileSource) (fileSet, error) {
 	end := time.Now().Add(b.timeout)
 	var shown error
 	for {
 		files, err := get(keys, cmd.Context())
+		if errors.Is(err, objstore.ErrNoBucket) { // the store's own remedy names remote.store.url
+			return nil, errNoKeysBucket
+		}
 		if !b.mayPass(err) || !time.Now().Before(end) {
 			return files, err
 		}

@@ -173,6 +173,13 @@ func TestFetchWaitsForTheFirstNodeButNotForRights(t *testing.T) {
 	})
 }
 
+func TestAMistypedBucketIsNotTakenForTheTiers(t *testing.T) {
+	keys, store := newSharedKeys()
+	store.Add(faultstore.Rule{Class: objstore.ErrNoBucket})
+	_, err := waitFor(t, bucketFlags{}, keys, sharedKeys.readAuthority)
+	require.ErrorIs(t, err, errNoKeysBucket)
+}
+
 func TestFetchedFilesSuitTheNodesAndLastAsLongAsTheirAuthority(t *testing.T) {
 	keys, _ := newSharedKeys()
 	nodes, err := keys.agree(t.Context(), newProposal(t))
