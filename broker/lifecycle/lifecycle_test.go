@@ -24,11 +24,23 @@ type fakeController struct {
 	down     error
 	fence    bool
 	mayStop  bool
+	stalled  bool // answers do not reach the broker
 	register int
 	beats    []request.Heartbeat
 }
 
-func (c *fakeController) Submit(_ context.Context, req request.Request) (request.Result, error) {
+func (c *fakeController) Submit(ctx context.Context, req request.Request) (request.Result, error) {
+	result, err := c.answer(req)
+	var stalled bool
+	c.set(func() { stalled = c.stalled })
+	if stalled {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	return result, err
+}
+
+func (c *fakeController) answer(req request.Request) (request.Result, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.down != nil {
@@ -165,6 +177,22 @@ func TestReplaced(t *testing.T) {
 		require.ErrorIs(t, r.l.WaitPhase(t.Context(), Stopped), ErrNodeIDTaken)
 		require.ErrorIs(t, r.l.Err(), ErrNodeIDTaken)
 		require.NoError(t, r.l.Close())
+	})
+}
+
+func TestAShutdownDoesNotWaitForTheAnswerToAnEarlierHeartbeat(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := start(&fakeController{})
+		defer r.l.Close()
+		r.apply(42)
+		require.NoError(t, r.l.WaitPhase(t.Context(), Running))
+		r.ctl.set(func() { r.ctl.stalled = true })
+		r.l.HeartbeatNow()
+		synctest.Wait()
+		go func() { _ = r.l.Shutdown(t.Context()) }()
+		synctest.Wait()
+		sent := r.ctl.sent()
+		require.True(t, sent[len(sent)-1].WantShutdown)
 	})
 }
 
