@@ -97,6 +97,10 @@ func (c *cutRun) playEpisode(number int) {
 		c.commitFor(fmt.Sprint("group-", number, "-", i), offset)
 	}
 	before, epoch := c.readLog(readUncommitted), c.p.placement().LeaderEpoch
+	if len(c.nodes) == 1 && number > 0 && !c.lostEnough() { // on a slow network, that turn has come by now
+		c.writePlain(10)
+		before = append(before, history.Record{Offset: c.writePlain(10) - 1})
+	}
 
 	lossy := number%2 == 0
 	c.strike(lossy)
