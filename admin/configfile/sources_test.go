@@ -280,3 +280,12 @@ func TestTheEnvironmentNamesMechanismsAndTheJAASFile(t *testing.T) {
 		mechanisms[config.SCRAM256].JAAS, mechanisms[config.SCRAM512].JAAS, b.SASL.JAASFile,
 	})
 }
+
+func TestOnlyASecretThatIsSetIsListedAsHidden(t *testing.T) {
+	for sets, want := range map[string]string{"": "(none)", "admin.token=0123456789abcdef0123456789abcdef": "[hidden]"} {
+		keys, _, err := EffectiveConfig(Sources{Sets: strings.Fields(sets)})
+		require.NoError(t, err)
+		at := slices.IndexFunc(keys, func(k EffectiveKey) bool { return k.Key == "admin.token" })
+		require.Equal(t, want, keys[at].Value)
+	}
+}
