@@ -160,7 +160,7 @@ func TestAQuestionNamesTheLeadersWholeTenure(t *testing.T) {
 	require.Equal(t, cluster.Tenure{First: epoch - 1, Last: epoch}, f.answer(drained(1)).Questions[0].Tenure())
 }
 
-func TestAnAnswerCountsOnlyInTheTenureOfItsQuestion(t *testing.T) {
+func TestAnAnswerCountsAlthoughTheEpochHasRisenWithinTheTenure(t *testing.T) {
 	f := ledByTheSecond(t)
 	f.begin(election(request.ElectPreferred))
 	f.must(move(1, 2))
@@ -177,6 +177,10 @@ func TestOnlyACurrentAnswerOfADrainedLeaderCounts(t *testing.T) {
 		"an append runs":        func(f *pausingFleet) { f.answer(busy) },
 		"the successor lags":    func(f *pausingFleet) { f.answer(drained(3)) },
 		"another follower lags": func(f *pausingFleet) { f.answer(lagging(map[cluster.BrokerID]cluster.Offset{1: 10, 3: 9})) },
+		"the question is from an earlier tenure": func(f *pausingFleet) {
+			f.pauses[0].Questions[0].LeaderEpoch--
+			f.answer(drained(1, 3))
+		},
 		"the leader may have resumed": func(f *pausingFleet) {
 			f.tickFor(handover.ValidFor, f.running...)
 			f.answer(drained(1, 3))
