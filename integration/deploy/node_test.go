@@ -187,8 +187,9 @@ func (n *realNode) startPod(name, secret, dir, file string) {
 // followNotes gives an application its login as the chart's notes say, and writes a record with it.
 func (n *realNode) followNotes(notes string) {
 	block := func(after string) string {
-		_, text, found := strings.Cut(notes, after+":\n\n")
+		_, text, found := strings.Cut(notes, after)
 		require.True(n.t, found, notes)
+		_, text, _ = strings.Cut(text, "\n\n")
 		text, _, _ = strings.Cut(text, "\n\n")
 		return text + "\n"
 	}
