@@ -1,6 +1,7 @@
 package produce
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -25,7 +26,10 @@ func TestAHoldEndsAndKeepsTheOrder(t *testing.T) {
 			for offset := range int64(3) {
 				h.add(&kgo.Record{Offset: offset}, offset > 0)
 			}
-			require.Equal(t, []int64{0}, sent, name)
+			h.mu.Lock() // the timer writes under this lock
+			early := slices.Clone(sent)
+			h.mu.Unlock()
+			require.Equal(t, []int64{0}, early, name)
 			c.end(h)
 			require.Equal(t, c.want, sent, name)
 			h.add(&kgo.Record{Offset: 9}, true)
