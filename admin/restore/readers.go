@@ -21,7 +21,7 @@ import (
 
 // checkReaders refuses a target that someone may read who may not read the old topic (U5).
 func (s *Source) checkReaders(ctx context.Context, p *Plan) error {
-	if !s.own && len(p.topic.ACLs) == 0 {
+	if !s.own && !p.topic.Protected {
 		return nil
 	}
 	var me report.Whoami
@@ -31,8 +31,8 @@ func (s *Source) checkReaders(ctx context.Context, p *Plan) error {
 	case err != nil:
 		return err
 	case me.Exposed && !s.own:
-		return errors.New("the store's cluster has ACLs, but a broker of this one has no authorizer and listens beyond " +
-			"loopback. " + new(config.Broker).ExposureRemedy())
+		return errors.New("the store's cluster has ACLs or an authorizer, but a broker of this one has no authorizer and " +
+			"listens beyond loopback. " + new(config.Broker).ExposureRemedy())
 	case me.ACLs != report.Enforced:
 		return nil
 	}

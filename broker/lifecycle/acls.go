@@ -14,6 +14,9 @@ var (
 	ErrACLsUnenforced = errors.New("the cluster has ACLs, but this broker has no authorizer")
 	// ErrAuthorizerLost stops such a broker in a cluster without ACLs, whose records only super users could read.
 	ErrAuthorizerLost = errors.New("this broker had an authorizer, but has none now")
+	// ErrClosedRecordsInherited stops such a broker after a recovery or an attachment that brought no ACL along.
+	ErrClosedRecordsInherited = errors.New(
+		"the cluster has topics from one with ACLs or an authorizer, but this broker has no authorizer")
 )
 
 // CheckACLsEnforced returns one of those errors with its remedy if the broker must not serve a cluster with this
@@ -25,6 +28,8 @@ func CheckACLsEnforced(img *image.Image, b *config.Broker) error {
 		why = ErrACLsUnenforced
 	case IsClosed(img, b):
 		why = ErrAuthorizerLost
+	case img.InheritsClosedRecords():
+		why = ErrClosedRecordsInherited
 	default:
 		return nil
 	}

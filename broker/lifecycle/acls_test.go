@@ -31,6 +31,25 @@ func afterStarts(t *testing.T, starts ...config.Broker) *image.Image {
 	return img
 }
 
+func imageOf(t *testing.T, records ...command.Record) *image.Image {
+	img, _, err := image.Empty().Apply(image.Position{Index: 1, Term: 1}, command.Command{
+		Level:           1,
+		ControllerEpoch: 1,
+		Records:         append([]command.Record{command.ControllerStarted{Node: 1}}, records...),
+	})
+	require.NoError(t, err)
+	return img
+}
+
+func TestInheritedClosedRecordsStayOnLoopback(t *testing.T) {
+	img := imageOf(t, image.InheritClosedRecords())
+	for keys, want := range map[string]error{"": nil, "listeners=PLAINTEXT://h:9092": ErrClosedRecordsInherited} {
+		b, _, err := config.ParseBroker(keysOf(keys))
+		require.NoError(t, err)
+		require.ErrorIs(t, CheckACLsEnforced(img, &b), want)
+	}
+}
+
 func TestABrokerThatHadAnAuthorizerOpensOnlyOnPurpose(t *testing.T) {
 	parse := func(text string) config.Broker {
 		b, _, err := config.ParseBroker(keysOf("node.id=1 " + text))

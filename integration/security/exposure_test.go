@@ -206,6 +206,68 @@ func TestARecoveryOrAttachmentDropsACLsOnlyOnPurpose(t *testing.T) {
 	}
 }
 
+// The source has an authorizer and no ACL, so nothing but the mark in its backup says that it was closed.
+func TestClosedTopicsThatArriveOnLoopbackAreExposedOnlyOnPurpose(t *testing.T) {
+	t.Parallel()
+	store := "file://" + t.TempDir()
+	source := setAll(kit.New(t, t.TempDir(), map[string]string{"remote.store.url": store}), withAuthorizer)
+	source.MustStart()
+	for _, line := range []string{"topic create payroll", "produce payroll", "tier flush"} {
+		commandEnds(t, source, 0, line)
+	}
+	require.Zero(t, source.Stop())
+	for _, c := range []struct{ key, command string }{
+		{"remote.attach.url", "tier attach --execute"},
+		{"remote.store.url", "tier recover --execute --topic payroll"},
+	} {
+		exposed := setAll(kit.New(t, t.TempDir(), map[string]string{c.key: store}), onAllAddresses)
+		exposed.MustStart()
+		require.Contains(t, commandEnds(t, exposed, 1, c.command), "records that an authorizer protected")
+		require.Zero(t, exposed.Stop())
+
+		s := kit.New(t, t.TempDir(), map[string]string{c.key: store})
+		s.MustStart()
+		commandEnds(t, s, 0, c.command)
+		require.Zero(t, s.Stop())
+		setAll(s, onAllAddresses).Spawn()
+		require.Equal(t, 2, s.Wait(kit.ClusterTimeout))
+		require.Contains(t, s.Log(), "the cluster has topics from one with ACLs or an authorizer")
+		setAll(s, linesOf(t, s.Log())).MustStart()
+		requirePayroll(t, s)
+	}
+}
+
+func TestAControllerCannotLoseItsSecuritySettings(t *testing.T) {
+	t.Parallel()
+	logins := map[string]string{
+		"listener.security.protocol.map":                  "PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
+		"sasl.enabled.mechanisms":                         "PLAIN",
+		"sasl.mechanism.controller.protocol":              "PLAIN",
+		"listener.name.controller.plain.sasl.jaas.config": nodesPlain,
+	}
+	c := kit.NewCluster(t, 1, logins)
+	controller := c.Node(1)
+	controller.Set("process.roles", "controller")
+	controller.Set("listeners", "CONTROLLER://"+strings.TrimPrefix(c.Site(1).Controller, "127.0.0.1"))
+	broker := c.Add(map[string]string{"process.roles": "broker"})
+	broker.Set("listeners", "PLAINTEXT://"+c.Site(2).Client)
+	c.Start()
+	commandEnds(t, broker, 0, "topic create payroll")
+	commandEnds(t, broker, 0, "produce payroll")
+	c.KillAll()
+
+	for key := range logins {
+		controller.Set(key, "-")
+		broker.Set(key, "-")
+	}
+	controller.Spawn()
+	require.Equal(t, 2, controller.Wait(kit.ClusterTimeout))
+	require.Contains(t, controller.Log(), "this one listens in plaintext")
+	setAll(controller, linesOf(t, controller.Log()))
+	c.Start()
+	requirePayroll(t, broker)
+}
+
 func TestAnOpenClusterWithRecoveredACLsUpgrades(t *testing.T) {
 	previous, ok := kit.EarlierBuild(t, kit.PreviousRelease)
 	if !ok {

@@ -21,6 +21,7 @@ const (
 	loadRunPseudoBroker         cluster.BrokerID = -34   // the latest rebalance by load
 	skippedOffsetsPseudoBroker  cluster.BrokerID = -35   // the offsets that mirrors have skipped
 	forcedQuorumPseudoBroker    cluster.BrokerID = -36   // the forced quorums
+	closedRecordsPseudoBroker   cluster.BrokerID = -37   // the arrival of another cluster's closed records
 	cutsPseudoBrokerMax         cluster.BrokerID = -1000 // the cuts, in cutsPseudoBrokers ids from here downwards
 )
 

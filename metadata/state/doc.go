@@ -16,8 +16,8 @@
 // # Invariants
 //
 //   - T1 A command's changes to image and catalog are written in one batch with
-//     the applied index. Only a batch that changes the level or registers the first node is synced. A power loss
-//     takes only the newest ones (store S1), and the synced Raft log replays them.
+//     the applied index. Only a batch that changes the level or Image.HasSecuredQuorum, or registers the first node,
+//     is synced. A power loss takes only the newest ones (store S1), and the synced Raft log replays them.
 //   - T2 A command at or below the applied index changes nothing.
 //   - T3 A command is applied whole or not at all. A refused command advances
 //     only the applied index, on every node.

@@ -15,6 +15,7 @@ import (
 	"strandline/internal/disk/disktest"
 	"strandline/metadata/catalog"
 	"strandline/metadata/command"
+	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
 	"strandline/metadata/state"
@@ -284,6 +285,19 @@ func TestPowerLoss(t *testing.T) {
 			}
 			require.Equal(t, contents(t, s), contents(t, again))
 		}
+		require.NoError(t, again.Close())
+	}
+	require.NoError(t, s.Close())
+}
+
+func TestASecuredQuorumIsKnownWithoutAReplay(t *testing.T) {
+	fs := disktest.NewCrash(1)
+	s := open(t, fs)
+	a := begin(t, s)
+	for _, features := range []map[string]request.FeatureRange{{config.SecuredQuorumFeature: {}}, nil} {
+		a.apply(t, s, command.BrokerRegistered{ID: 2, Features: features})
+		again := open(t, fs.CloneSynced())
+		require.Equal(t, features != nil, again.Image().HasSecuredQuorum())
 		require.NoError(t, again.Close())
 	}
 	require.NoError(t, s.Close())

@@ -22,6 +22,7 @@ func SnapshotOf(img *image.Image, b config.Broker) *Snapshot {
 		GroupConfigs:    map[string]map[string]string{},
 		TopicDefaults:   map[string]string{},
 		Deleted:         map[TopicID]image.DeletedTopic{},
+		Closed:          img.IsClosed(),
 		PartlyRecovered: img.IsPartlyRecovered(),
 		Settled:         img.RecoveryExclusions(),
 	}

@@ -24,6 +24,8 @@ type Snapshot struct {
 	GroupConfigs  map[string]map[string]string `json:"groupConfigs,omitempty"`
 	// Access holds the users, ACLs and quotas as encoded by access.Tables.Export. It is empty if there are none.
 	Access []byte `json:"access,omitempty"`
+	// Closed says that the records need an authorizer even if Access has no ACL. Release 0.15 leaves it out.
+	Closed bool `json:"closed,omitempty"`
 	// UsersLeftOut counts the SCRAM credentials that Access lacks.
 	UsersLeftOut int `json:"usersLeftOut,omitempty"`
 	// UserNames lists the users whose SCRAM credentials Access lacks.

@@ -147,7 +147,7 @@ func (s *Service) applyAttachment(ctx context.Context, j *job, p *attachPlanner)
 	if len(p.topics) == 0 {
 		return nil
 	}
-	create := request.AttachTopics{Location: p.owner.LocationID, Branch: p.Writable}
+	create := request.AttachTopics{Location: p.owner.LocationID, Branch: p.Writable, Closed: p.closed}
 	ease := request.EaseHolds{To: cluster.NoHold}
 	var total int64
 	for _, t := range p.topics {

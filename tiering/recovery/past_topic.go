@@ -32,6 +32,8 @@ type PastTopic struct {
 	Partitions []history.PastPartition
 	// ACLs are those of the topic's cluster, by its latest snapshot.
 	ACLs []access.ACL
+	// Protected says that this cluster had ACLs or an authorizer.
+	Protected bool
 }
 
 // Compacted reports whether the topic was compacted at the chosen time.
@@ -54,13 +56,15 @@ func ReadPastTopic(ctx context.Context, w manifest.Writer, r history.PastRequest
 	}
 	found := p.topics[i]
 	p.planAttachedTopic(found)
+	saved := p.savedProtection()
 	t := &PastTopic{
 		Name:       found.Name,
 		ID:         found.ID,
 		Configs:    found.Configs,
 		Deleted:    p.deletedAtSource[found.ID],
 		Partitions: make([]history.PastPartition, found.Partitions),
-		ACLs:       p.savedACLs(),
+		ACLs:       saved.acls,
+		Protected:  saved.exists(),
 	}
 	if t.Compacted() && !history.SetsCompact(found.own) {
 		t.Configs[policyKey] = "delete" // an inherited policy never compacts a tiered topic

@@ -8,6 +8,7 @@ import (
 	"strandline/metadata/access"
 	"strandline/metadata/command"
 	"strandline/metadata/config"
+	"strandline/metadata/image"
 	"strandline/metadata/request"
 	"strandline/tiering/backup"
 	"strandline/tiering/objstore"
@@ -49,6 +50,35 @@ func TestNoTopicOfAClusterWithACLsReachesAnExposedBroker(t *testing.T) {
 			"has ACLs, but broker 2 has no authorizer", r)
 		require.NoError(t, refusal(newWorld(t, "new", 1, nil), lostWithACL(t)), r)
 		require.NoError(t, refusal(newWorld(t, "new", 1, nil).exposed(), withoutACLs), r)
+	}
+}
+
+func TestAClusterWithAnAuthorizerIsClosedWithoutAnyACL(t *testing.T) {
+	closing := map[string]request.FeatureRange{config.ClosedFeature: {}}
+	for name, c := range map[string]struct {
+		before command.Record
+		closed bool
+	}{
+		"its broker had one":       {command.BrokerRegistered{ID: 1, Features: closing}, true},
+		"one of two brokers":       {command.BrokerRegistered{ID: 2, Features: closing}, false},
+		"it inherited its records": {image.InheritClosedRecords(), true},
+		"it has an ACL":            {command.AccessChanged{Rows: []access.Row{denial("other").Row()}}, true},
+	} {
+		lost := newWorld(t, "lost", 1, nil)
+		lost.create("a", 1, nil)
+		lost.do(c.before)
+		for _, r := range []Request{{}, {Names: []string{"a"}}, {Attach: true}} {
+			plan := func(w *world) *planner {
+				if r.Attach {
+					return newAttachPlan(&sourceScan{storeScan: w.survey(lost)}, r, w.broker, objstore.Location{}).planner
+				}
+				return w.plan(r, lost)
+			}
+			onLoopback := plan(newWorld(t, "new", 1, nil))
+			require.NoError(t, onLoopback.obstacleError(), name)
+			require.Equal(t, c.closed, onLoopback.closed, name)
+			require.Equal(t, c.closed, plan(newWorld(t, "new", 1, nil).exposed()).obstacleError() != nil, name)
+		}
 	}
 }
 
