@@ -30,8 +30,8 @@ var tierRemedies = map[finding.Code]string{
 		"Otherwise put the object back from a copy of the bucket, or from an earlier version. " +
 		"Then run `strandline tier flush` and `strandline tier verify`.",
 	codeBackupFails: "Mend what the error names. `strandline tier flush` then saves them at once.",
-	report.CodeNeedsRecovery: "Finish an unfinished `strandline tier recover` or `strandline tier attach`. " +
-		"Then check the topics' retention, and run `strandline tier resume`, after which retention deletes again.",
+	report.CodeNeedsRecovery: "Take the step that this finding names. " +
+		"Check the topics' retention before `strandline tier resume`, after which retention deletes again.",
 	report.CodeStoresDiffer: "Give every broker the same remote.store.url and remote.store.endpoint. " +
 		"A folder must be one volume that all of them mount.",
 	codeTieringPaused:  retriedRemedy,

@@ -78,7 +78,7 @@ func TestTheRemedyFitsTheFault(t *testing.T) {
 		"Mend what the error names":                {StoreError: "new", StoreErrorCode: "of-a-later-release"},
 		"the same remote.store.url":                {StoreError: "differ", Holds: report.Holds{differ}},
 		"Run `strandline tier recover --execute`.": {Recovery: "ahead", RecoveryCode: ahead.Code, Holds: report.Holds{ahead}},
-		"Finish an unfinished":                     {Recovery: "unfinished"},
+		"Take the step":                            {Recovery: "unfinished"},
 	} {
 		facts := sound(3)
 		node.ID, node.Voter, node.Answers, node.Version = 1, true, true, "0.11.0"

@@ -302,14 +302,37 @@ func (w *Writer) saveUrgentChanges(ctx context.Context) {
 	}
 }
 
-// MetadataChanged schedules a snapshot if the configs of a group or of a protected topic have changed. It does not
-// block.
+// MetadataChanged schedules a snapshot if the configs of a group or of a protected topic have changed, or a recovery
+// has ended. It does not block.
 func (w *Writer) MetadataChanged(_ *image.Image, d *image.Delta) {
 	if d.From.Index() == 0 { // the first delta has the whole image
 		return
 	}
 	if len(d.Groups) > 0 || changesProtectedTopic(d) || d.From.RecoveryWindow(0) != d.To.RecoveryWindow(0) {
 		chans.Signal(w.snapshotDue)
+	}
+	if endsRecovery(d) {
+		w.forgetNeedOfRecovery()
+		chans.Signal(w.snapshotDue)
+	}
+}
+
+// endsRecovery reports whether a recovery has finished, or has brought a topic online.
+func endsRecovery(d *image.Delta) bool {
+	comesOnline := func(t image.TopicChange) bool {
+		return t.Old != nil && t.New != nil && t.Old.Hold == cluster.HoldOffline && t.New.Hold != cluster.HoldOffline
+	}
+	return !d.To.Recovering() && (d.From.Recovering() || slices.ContainsFunc(d.Topics, comesOnline))
+}
+
+// forgetNeedOfRecovery drops the errors that advise a recovery. They would stay in reports until the periodic save.
+func (w *Writer) forgetNeedOfRecovery() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, s := range w.series {
+		if errors.Is(s.err, ErrRecovering) || errors.Is(s.err, location.ErrOwnedByOtherCluster) {
+			s.err = nil
+		}
 	}
 }
 

@@ -65,6 +65,45 @@ func TestChangesOfProtectedTopicsAreSavedAtOnce(t *testing.T) {
 	require.True(t, create("u", map[string]string{config.ProtectionKey: "true"}))
 }
 
+func TestNoErrorAdvisesARecoveryJustAfterOne(t *testing.T) {
+	id, one := cluster.TopicID{1}, []cluster.BrokerID{1}
+	for name, steps := range map[string][2]command.Record{
+		"a whole cluster": {command.RecoveryMarked{Running: true}, command.RecoveryMarked{}},
+		"a chosen topic": {
+			command.TopicHeld{Topic: id, Hold: cluster.HoldOffline}, command.TopicHeld{Topic: id, Hold: cluster.HoldDeletion},
+		},
+	} {
+		w := NewWriter(Config{MaySupersede: supersedeAny, Expiry: expirytest.Clock(time.Now)})
+		img := image.Empty()
+		apply := func(records ...command.Record) {
+			next, delta, err := img.Apply(image.Position{Index: img.Index() + 1, Term: 1},
+				command.Command{Level: command.Level, ControllerEpoch: 1, Sequence: img.Index(), Records: records})
+			require.NoError(t, err, name)
+			img = next
+			w.MetadataChanged(img, delta)
+		}
+		apply(command.ControllerStarted{Node: 1}, command.ClusterCreated{ClusterID: "c"}, command.BrokerRegistered{ID: 1},
+			command.TopicCreated{ID: id, Name: "t", Partitions: 1}, command.PartitionsAdded{
+				Topic:      id,
+				Total:      1,
+				Partitions: []command.NewPartition{{Leader: 1, Replicas: one, ISR: one, Dirs: make([]cluster.DirectoryID, 1)}},
+			})
+		apply(img.BaseLevelRecords()...)
+		w.series = map[Series]*seriesState{
+			SnapshotSeries: {err: location.ErrOwnedByOtherCluster}, 0: {err: ErrRecovering}, 1: {err: errUnread},
+		}
+		apply(steps[0])
+		require.Error(t, w.series[0].err, name)
+		require.Empty(t, w.snapshotDue, name)
+
+		apply(steps[1])
+		require.NoError(t, w.series[SnapshotSeries].err, name)
+		require.NoError(t, w.series[0].err, name)
+		require.ErrorIs(t, w.series[1].err, errUnread, name)
+		require.Len(t, w.snapshotDue, 1, name)
+	}
+}
+
 func TestACoordinatorThatLoadsIsNoFailureAtFirst(t *testing.T) {
 	w := NewWriter(Config{
 		MaySupersede: supersedeAny,
