@@ -16,7 +16,7 @@ var (
 	ErrAuthorizerLost = errors.New("this broker had an authorizer, but has none now")
 	// ErrClosedRecordsInherited stops such a broker after a recovery or an attachment that brought no ACL along.
 	ErrClosedRecordsInherited = errors.New(
-		"the cluster has topics from one with ACLs or an authorizer, but this broker has no authorizer")
+		"the cluster has taken topics from one with ACLs or an authorizer, but this broker has no authorizer")
 )
 
 // CheckACLsEnforced returns one of those errors with its remedy if the broker must not serve a cluster with this

@@ -231,7 +231,7 @@ func TestClosedTopicsThatArriveOnLoopbackAreExposedOnlyOnPurpose(t *testing.T) {
 		require.Zero(t, s.Stop())
 		setAll(s, onAllAddresses).Spawn()
 		require.Equal(t, 2, s.Wait(kit.ClusterTimeout))
-		require.Contains(t, s.Log(), "the cluster has topics from one with ACLs or an authorizer")
+		require.Contains(t, s.Log(), "the cluster has taken topics from one with ACLs or an authorizer")
 		setAll(s, linesOf(t, s.Log())).MustStart()
 		requirePayroll(t, s)
 	}

@@ -63,6 +63,24 @@ func TestWhichListenersExposeABroker(t *testing.T) {
 	}
 }
 
+func TestWhichListenersLeaveAControllerOpen(t *testing.T) {
+	controller := with(openNode, "process.roles", "controller", "listeners", "CONTROLLER://:9093")
+	for _, c := range []struct {
+		props map[string]string
+		want  string
+	}{
+		{controller, "CONTROLLER://:9093"},
+		{with(controller, "listeners", "CONTROLLER://localhost:9093"), ""},
+		{with(controller, "node.principals", anonymous), ""},
+		{with(controller, "node.security.transition", TransitionAccept), ""},
+		{openNode, ""},
+	} {
+		b, _, err := ParseBroker(c.props)
+		require.NoError(t, err)
+		require.Equal(t, c.want, b.OpenControllerListener(), c.props)
+	}
+}
+
 func TestTheRemedyKeepsSuperUsersAndAddsNoneThatIsNeedless(t *testing.T) {
 	b, _, err := ParseBroker(with(openNode, "super.users", "User:node"))
 	require.NoError(t, err)

@@ -7,6 +7,8 @@ import (
 
 	"strandline/metadata/access"
 	"strandline/metadata/command"
+	"strandline/metadata/config"
+	"strandline/metadata/request"
 )
 
 func TestAccessEntries(t *testing.T) {
@@ -49,4 +51,18 @@ func TestAccessEntries(t *testing.T) {
 	})
 	require.NoError(t, err)
 	require.Empty(t, access.Diff(l.img.Access(), loaded.Access()))
+}
+
+func TestAClusterIsClosedIfAllItsBrokersAre(t *testing.T) {
+	require.False(t, Empty().IsClosed())
+	l := newLog(t)
+	closed := map[string]request.FeatureRange{config.ClosedFeature: {}}
+	l.do(command.BrokerRegistered{ID: 1, Features: closed}, command.BrokerRegistered{ID: 2})
+	require.False(t, l.img.IsClosed())
+	for _, b := range l.img.Brokers() {
+		l.do(command.BrokerRegistered{ID: b.ID, Features: closed})
+	}
+	require.True(t, l.img.IsClosed())
+	l.do(command.BrokerRegistered{ID: 1}, InheritClosedRecords())
+	require.True(t, l.img.IsClosed())
 }

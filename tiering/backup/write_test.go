@@ -67,11 +67,11 @@ func TestChangesOfProtectedTopicsAreSavedAtOnce(t *testing.T) {
 
 func TestNoErrorAdvisesARecoveryJustAfterOne(t *testing.T) {
 	id, one := cluster.TopicID{1}, []cluster.BrokerID{1}
-	for name, steps := range map[string][2]command.Record{
-		"a whole cluster": {command.RecoveryMarked{Running: true}, command.RecoveryMarked{}},
-		"a chosen topic": {
-			command.TopicHeld{Topic: id, Hold: cluster.HoldOffline}, command.TopicHeld{Topic: id, Hold: cluster.HoldDeletion},
-		},
+	offline := command.TopicHeld{Topic: id, Hold: cluster.HoldOffline}
+	online := command.TopicHeld{Topic: id, Hold: cluster.HoldDeletion}
+	for name, steps := range map[string][]command.Record{
+		"a whole cluster": {command.RecoveryMarked{Running: true}, offline, online, command.RecoveryMarked{}},
+		"a chosen topic":  {offline, online},
 	} {
 		w := NewWriter(Config{MaySupersede: supersedeAny, Expiry: expirytest.Clock(time.Now)})
 		img := image.Empty()
@@ -92,11 +92,11 @@ func TestNoErrorAdvisesARecoveryJustAfterOne(t *testing.T) {
 		w.series = map[Series]*seriesState{
 			SnapshotSeries: {err: location.ErrOwnedByOtherCluster}, 0: {err: ErrRecovering}, 1: {err: errUnread},
 		}
-		apply(steps[0])
-		require.Error(t, w.series[0].err, name)
-		require.Empty(t, w.snapshotDue, name)
-
-		apply(steps[1])
+		for _, step := range steps {
+			require.Error(t, w.series[0].err, name)
+			require.Empty(t, w.snapshotDue, name)
+			apply(step)
+		}
 		require.NoError(t, w.series[SnapshotSeries].err, name)
 		require.NoError(t, w.series[0].err, name)
 		require.ErrorIs(t, w.series[1].err, errUnread, name)
