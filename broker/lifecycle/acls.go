@@ -39,11 +39,12 @@ func CheckACLsEnforced(img *image.Image, b *config.Broker) error {
 	return nil
 }
 
-// IsClosed reports whether a broker registers config.ClosedFeature. Only authorizer.report.only takes that back. So a
-// start on loopback without an authorizer does not open the way for one on other addresses.
+// IsClosed reports whether a broker registers config.ClosedFeature. Only an authorizer that admits everybody
+// takes that back. So a start on loopback without an authorizer does not open the way for one on other addresses.
 func IsClosed(img *image.Image, b *config.Broker) bool {
 	if b.Authorizer {
-		return !b.AuthorizerReportOnly
+		admitsEverybody := b.AuthorizerReportOnly || (b.AllowIfNoACL && !b.HasLogins())
+		return !admitsEverybody
 	}
 	registered, exists := img.Broker(cluster.BrokerID(b.NodeID))
 	if !exists {

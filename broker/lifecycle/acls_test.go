@@ -61,6 +61,7 @@ func TestABrokerThatHadAnAuthorizerOpensOnlyOnPurpose(t *testing.T) {
 		local      = parse("")
 		exposed    = parse("listeners=PLAINTEXT://h:9092")
 		closed     = parse("listeners=PLAINTEXT://h:9092 " + authorizer)
+		permissive = parse("listeners=PLAINTEXT://h:9092 allow.everyone.if.no.acl.found=true " + authorizer)
 		reportOnly = parse("listeners=PLAINTEXT://h:9092 authorizer.report.only=true " + authorizer)
 	)
 	for name, c := range map[string]struct {
@@ -71,6 +72,7 @@ func TestABrokerThatHadAnAuthorizerOpensOnlyOnPurpose(t *testing.T) {
 		"a first start":          {nil, exposed, nil},
 		"always open":            {[]config.Broker{exposed}, exposed, nil},
 		"lost settings":          {[]config.Broker{closed}, exposed, ErrAuthorizerLost},
+		"nothing was protected":  {[]config.Broker{permissive}, exposed, nil},
 		"on loopback":            {[]config.Broker{closed}, local, nil},
 		"by way of loopback":     {[]config.Broker{closed, local}, exposed, ErrAuthorizerLost},
 		"the remedy":             {[]config.Broker{closed}, reportOnly, nil},
@@ -78,4 +80,14 @@ func TestABrokerThatHadAnAuthorizerOpensOnlyOnPurpose(t *testing.T) {
 	} {
 		require.ErrorIs(t, CheckACLsEnforced(afterStarts(t, c.before...), &c.now), c.want, name)
 	}
+}
+
+func TestLoginsProtectRecordsThatNoACLNames(t *testing.T) {
+	b := config.Broker{
+		Authorizer:        true,
+		AllowIfNoACL:      true,
+		Listeners:         []config.Endpoint{{Name: "CLIENT"}},
+		SecurityProtocols: map[string]string{"CLIENT": config.SASLSSL},
+	}
+	require.True(t, IsClosed(image.Empty(), &b))
 }

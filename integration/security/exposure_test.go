@@ -262,7 +262,7 @@ func TestAControllerCannotLoseItsSecuritySettings(t *testing.T) {
 	}
 	controller.Spawn()
 	require.Equal(t, 2, controller.Wait(kit.ClusterTimeout))
-	require.Contains(t, controller.Log(), "this one listens in plaintext")
+	require.Contains(t, controller.Log(), "this one has neither")
 	setAll(controller, linesOf(t, controller.Log()))
 	c.Start()
 	requirePayroll(t, broker)

@@ -71,6 +71,11 @@ func TestWhichListenersLeaveAControllerOpen(t *testing.T) {
 	}{
 		{controller, "CONTROLLER://:9093"},
 		{with(controller, "listeners", "CONTROLLER://localhost:9093"), ""},
+		{with(controller, "listeners", "CONTROLLER://localhost:9093", "admin.listeners", "http://:2"), "http://:2"},
+		{with(nodeWithLogins, "process.roles", "controller", "listeners", "CONTROLLER://:9093",
+			"listener.security.protocol.map", "CLIENT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
+			"sasl.mechanism.controller.protocol", "PLAIN",
+			"listener.name.controller.plain.sasl.jaas.config", nodeWithLogins["listener.name.client.plain.sasl.jaas.config"]), ""},
 		{with(controller, "node.principals", anonymous), ""},
 		{with(controller, "node.security.transition", TransitionAccept), ""},
 		{openNode, ""},

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"maps"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -176,4 +177,15 @@ func TestTheMetadataRemembersTopicsOfAClosedCluster(t *testing.T) {
 			require.Equal(t, closed, f.img.InheritsClosedRecords(), r)
 		}
 	}
+}
+
+func TestAClusterThatIsClosedItselfCanStillBeOpenedOnPurpose(t *testing.T) {
+	f := newFleet(t, 1)
+	f.machine(1).Features = maps.Clone(f.machine(1).Features)
+	f.machine(1).Features[config.ClosedFeature] = request.FeatureRange{}
+	f.boot(1)
+	attach := attachT(config.AttachFollowed, 0)
+	attach.Closed = true
+	f.must(attach)
+	require.False(t, f.img.InheritsClosedRecords())
 }

@@ -30,6 +30,17 @@ func (s *Service) laterSnapshot(img *image.Image, stored *backup.Snapshot) *back
 	return stored
 }
 
+// noteLaterSnapshot takes the result of laterSnapshot. A recovery of chosen topics takes only its protection.
+func (s *storeScan) noteLaterSnapshot(later *backup.Snapshot, r Request) {
+	if later == nil {
+		return
+	}
+	s.laterProtection = protectionOf(later)
+	if len(r.Names) == 0 {
+		s.later = later
+	}
+}
+
 // MaySupersede returns a hold if `tier recover` has yet to take or to report something of a stored snapshot (V5).
 func (s *Service) MaySupersede(stored *backup.Snapshot) *hold.Hold {
 	img := s.cfg.Metadata.Image()

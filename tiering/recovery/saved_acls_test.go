@@ -98,7 +98,9 @@ func TestACLsCountPastARecoveryOfChosenTopics(t *testing.T) {
 func TestACLsThatAreNewerThanRestoredDisksCount(t *testing.T) {
 	later, restored := lostWithACL(t), newWorld(t, "lost", 1, nil).exposed()
 	restored.owns = true
-	v := restored.survey()
-	v.later = backup.SnapshotOf(later.img, later.broker)
-	require.ErrorContains(t, newPlan(v, Request{}, restored.broker, "").obstacleError(), "has ACLs")
+	for _, r := range []Request{{}, {Names: []string{"a"}}} {
+		v := restored.survey()
+		v.noteLaterSnapshot(backup.SnapshotOf(later.img, later.broker), r)
+		require.ErrorContains(t, newPlan(v, r, restored.broker, "").obstacleError(), "has ACLs")
+	}
 }
