@@ -21,7 +21,7 @@ import (
 
 // checkReaders refuses a target that someone may read who may not read the old topic (U5).
 func (s *Source) checkReaders(ctx context.Context, p *Plan) error {
-	if !s.own && !p.topic.Protected {
+	if !s.own && !p.topic.Restricted {
 		return nil
 	}
 	var me report.Whoami

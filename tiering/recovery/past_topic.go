@@ -32,8 +32,8 @@ type PastTopic struct {
 	Partitions []history.PastPartition
 	// ACLs are those of the topic's cluster, by its latest snapshot.
 	ACLs []access.ACL
-	// Protected says that this cluster had ACLs or an authorizer.
-	Protected bool
+	// Restricted says that this cluster had ACLs or an authorizer.
+	Restricted bool
 }
 
 // Compacted reports whether the topic was compacted at the chosen time.
@@ -56,7 +56,7 @@ func ReadPastTopic(ctx context.Context, w manifest.Writer, r history.PastRequest
 	}
 	found := p.topics[i]
 	p.planAttachedTopic(found)
-	saved := p.savedProtection()
+	saved := p.savedRestriction()
 	t := &PastTopic{
 		Name:       found.Name,
 		ID:         found.ID,
@@ -64,7 +64,7 @@ func ReadPastTopic(ctx context.Context, w manifest.Writer, r history.PastRequest
 		Deleted:    p.deletedAtSource[found.ID],
 		Partitions: make([]history.PastPartition, found.Partitions),
 		ACLs:       saved.acls,
-		Protected:  saved.exists(),
+		Restricted: saved.exists(),
 	}
 	if t.Compacted() && !history.SetsCompact(found.own) {
 		t.Configs[policyKey] = "delete" // an inherited policy never compacts a tiered topic

@@ -30,12 +30,12 @@ func (s *Service) laterSnapshot(img *image.Image, stored *backup.Snapshot) *back
 	return stored
 }
 
-// noteLaterSnapshot takes the result of laterSnapshot. A recovery of chosen topics takes only its protection.
+// noteLaterSnapshot takes the result of laterSnapshot. A recovery of chosen topics takes only its restriction.
 func (s *storeScan) noteLaterSnapshot(later *backup.Snapshot, r Request) {
 	if later == nil {
 		return
 	}
-	s.laterProtection = protectionOf(later)
+	s.laterRestriction = restrictionOf(later)
 	if len(r.Names) == 0 {
 		s.later = later
 	}
