@@ -14,7 +14,10 @@ func CheckControllerSecured(img *image.Image, b *config.Broker) error {
 	if listener == "" || !img.HasSecuredQuorum() {
 		return nil
 	}
-	return fmt.Errorf("the brokers reach their controllers with TLS or SASL, but this one has neither and listens at %s. "+
-		"Give it its security settings. To let every program act as a node on purpose, add this line instead:\n"+
-		"  node.principals=User:ANONYMOUS", listener)
+	return fmt.Errorf(
+		"the brokers reach their controllers with TLS or SASL, but this one has neither and listens at %s. "+
+			"Give it its security settings. To let every program act as a node on purpose, add this line instead:\n"+
+			"  node.principals=User:ANONYMOUS",
+		listener,
+	)
 }

@@ -170,7 +170,9 @@ func TestTheMetadataRemembersTopicsOfAClosedCluster(t *testing.T) {
 	for _, closed := range []bool{false, true} {
 		attach := attachT(config.AttachFollowed, 0)
 		attach.Closed = closed
-		recovered := request.RecoveredTopic{RestoredTopic: request.RestoredTopic{ID: cluster.TopicID{7}, Name: "t", Partitions: 1}}
+		recovered := request.RecoveredTopic{
+			RestoredTopic: request.RestoredTopic{ID: cluster.TopicID{7}, Name: "t", Partitions: 1},
+		}
 		for _, r := range []request.Request{attach, request.RecoverTopics{Topics: []request.RecoveredTopic{recovered}, Closed: closed}} {
 			f := newFleet(t, 3)
 			f.must(r)
