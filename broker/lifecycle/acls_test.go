@@ -42,7 +42,7 @@ func imageOf(t *testing.T, records ...command.Record) *image.Image {
 }
 
 func TestInheritedClosedRecordsStayOnLoopback(t *testing.T) {
-	img := imageOf(t, image.InheritClosedRecords())
+	img := imageOf(t, image.ClosingRecords()...)
 	for keys, want := range map[string]error{"": nil, "listeners=PLAINTEXT://h:9092": ErrClosedRecordsInherited} {
 		b, _, err := config.ParseBroker(keysOf(keys))
 		require.NoError(t, err)

@@ -3,6 +3,7 @@ package security
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"net/http"
 	"os"
@@ -215,7 +216,14 @@ func TestClosedTopicsThatArriveOnLoopbackAreExposedOnlyOnPurpose(t *testing.T) {
 	for _, line := range []string{"topic create payroll", "produce payroll", "tier flush"} {
 		commandEnds(t, source, 0, line)
 	}
+	restore := fmt.Sprintf("topic restore payroll --as-of @%d --to copy --execute --set remote.store.url=%s",
+		time.Now().UnixMilli(), store)
 	require.Zero(t, source.Stop())
+	target := setAll(kit.New(t, t.TempDir(), nil), onAllAddresses)
+	target.MustStart()
+	require.Contains(t, commandEnds(t, target, 1, restore), "has ACLs or an authorizer")
+	require.Zero(t, target.Stop())
+
 	for _, c := range []struct{ key, command string }{
 		{"remote.attach.url", "tier attach --execute"},
 		{"remote.store.url", "tier recover --execute --topic payroll"},

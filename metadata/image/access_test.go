@@ -63,6 +63,7 @@ func TestAClusterIsClosedIfAllItsBrokersAre(t *testing.T) {
 		l.do(command.BrokerRegistered{ID: b.ID, Features: closed})
 	}
 	require.True(t, l.img.IsClosed())
-	l.do(command.BrokerRegistered{ID: 1}, InheritClosedRecords())
+	l.do(command.BrokerRegistered{ID: 1})
+	l.do(ClosingRecords()...)
 	require.True(t, l.img.IsClosed())
 }

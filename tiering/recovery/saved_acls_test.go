@@ -61,7 +61,7 @@ func TestAClusterWithAnAuthorizerIsClosedWithoutAnyACL(t *testing.T) {
 	}{
 		"its broker had one":       {command.BrokerRegistered{ID: 1, Features: closing}, true},
 		"one of two brokers":       {command.BrokerRegistered{ID: 2, Features: closing}, false},
-		"it inherited its records": {image.InheritClosedRecords(), true},
+		"it inherited its records": {image.ClosingRecords()[0], true},
 		"it has an ACL":            {command.AccessChanged{Rows: []access.Row{denial("other").Row()}}, true},
 	} {
 		lost := newWorld(t, "lost", 1, nil)
