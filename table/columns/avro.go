@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"uuid"
 
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
-	"github.com/google/uuid"
 	"github.com/twmb/avro"
 
 	"strandline/schema/format"

@@ -1,11 +1,10 @@
 package columns
 
 import (
+	"encoding/json/jsontext"
 	"fmt"
 	"hash/crc32"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // PlainKey is the form of a key that shows neither a schema nor fields.

@@ -9,8 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/google/uuid"
+	"uuid"
 )
 
 // DefaultPlaceholder is the default of Debezium's unavailable.value.placeholder. It stands for a large value of

@@ -3,6 +3,7 @@ package columns
 import (
 	"cmp"
 	"encoding/base64"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"math"
@@ -11,7 +12,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
-	"github.com/go-json-experiment/json/jsontext"
 	"github.com/twmb/avro"
 	"google.golang.org/protobuf/reflect/protoreflect"
 

@@ -10,9 +10,9 @@ import (
 	"math"
 	"regexp"
 	"strings"
+	"uuid"
 
 	iceio "github.com/apache/iceberg-go/io"
-	"github.com/google/uuid"
 
 	"strandline/tiering/objstore"
 )
@@ -77,7 +77,7 @@ func (f fileStore) inspect(ctx context.Context, root string) (objstore.Traits, e
 	if !guarded || !guard.Location().IsBucket() {
 		return objstore.Traits{}, nil
 	}
-	key := root + "/metadata/probe-" + uuid.NewString() + ".json"
+	key := root + "/metadata/probe-" + uuid.NewV4().String() + ".json"
 	if _, err := guard.Put(ctx, key, objstore.NewBytesBody([]byte("{}")), objstore.PutOptions{}); err != nil {
 		return objstore.Traits{}, err
 	}

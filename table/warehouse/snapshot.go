@@ -10,10 +10,10 @@ import (
 	"slices"
 	"strconv"
 	"time"
+	"uuid"
 
 	"github.com/apache/iceberg-go"
 	"github.com/apache/iceberg-go/table"
-	"github.com/google/uuid"
 
 	"strandline/table/columns"
 	"strandline/table/rules"
@@ -148,7 +148,7 @@ type snapshotChange struct {
 
 // uniqueFileName returns a file name that no other commit has. It begins with the table's id.
 func (t *Table) uniqueFileName(suffix string) string {
-	return t.namePrefix() + uuid.NewString() + suffix
+	return t.namePrefix() + uuid.NewV4().String() + suffix
 }
 
 func (t *Table) namePrefix() string { return t.meta.TableUUID().String()[:8] + "-" }

@@ -3,12 +3,11 @@ package produce
 import (
 	"bufio"
 	"bytes"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
 	"unicode/utf8"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"strandline/admin/output"
 	"strandline/internal/textfile"
