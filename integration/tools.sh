@@ -3,10 +3,11 @@
 # lacks. Each is installed once per machine, outside the checkout:
 #   kcat, python3-kafka, strace, node, Debian packages
 #   chromium, zstd, jq
-#   MinIO, SeaweedFS, Garage,          conda-forge, into ~/.cache/strandline, with
-#   golangci-lint                      links in Go's bin folder. Without micromamba,
-#                                      go install builds MinIO and golangci-lint
-#   fake-gcs-server, deadcode          go install
+#   MinIO, SeaweedFS, Garage           conda-forge, into ~/.cache/strandline, with
+#                                      links in Go's bin folder. Without micromamba,
+#                                      go install builds MinIO
+#   golangci-lint, deadcode            go install; it replaces any other build
+#   fake-gcs-server                    go install
 #   versitygw                          go install, only with the argument versitygw
 #   Azurite                            npm, into ~/.cache/strandline, with a link
 #   Apache Kafka's broker and tools    Maven, into ~/.cache/strandline
@@ -25,34 +26,35 @@
 #   Java's IAM login for Amazon MSK    Maven, only with the argument msk-iam
 #   Prometheus and promtool            from Debian's package, unpacked there and
 #                                      not installed: it would start a service
-# Clients of Go are pinned by go.mod. What cannot be fetched is said and left
-# out: the tests that need it skip, or fail where every tool is required.
+# Clients of Go are pinned by go.mod, and Python by .python-version. What cannot be fetched
+# is said and left out: the tests that need it skip, or fail where every tool is required.
 set -euo pipefail
 
 say() { echo "tools: $*"; }
 kafka_version=4.4.0
-connect_version=4.3.0
 kafka_2_version=2.8.2
 avro_version=1.12.2
-msk_iam_version=2.3.6
+msk_iam_version=2.4.0
 debezium_version=3.7.1.Final
 postgresql_version=17
-lint_version=2.12.2
-deadcode_version=v0.44.0
-conda_packages="golangci-lint=$lint_version minio-server=2025.01.20.14.49.07 seaweedfs=4.18 garage=2.2.0"
+lint_version=v2.16.0
+deadcode_version=v0.54.0
+conda_packages="minio-server=2025.01.20.14.49.07 seaweedfs=4.18 garage=2.2.0"
 minio_source_version=v0.0.0-20260212201848-7aac2a2c5b7c
 versitygw_version=v1.8.0
 fake_gcs_version=v1.56.1
-azurite_version=3.35.0
-oidc_provider_version=8.8.1
-python_clients="confluent-kafka[avro,json,protobuf]==2.16.1 fastavro==1.14.0 jsonschema==4.26.0 protobuf==7.37.1 kafka-python==3.0.12 aiokafka==0.14.0 cramjam==2.14.0 python-snappy==0.7.3 lz4==4.4.5 zstandard==0.25.0"
-table_readers="pyiceberg[pyarrow,pyiceberg-core]==0.12.0 duckdb==1.5.5 duckdb-extension-iceberg==1.5.5 duckdb-extension-avro==1.5.5 duckdb-extension-httpfs==1.5.5"
+azurite_version=3.38.0
+oidc_provider_version=9.17.0
+python_clients="confluent-kafka[avro,json,protobuf]==2.16.2 fastavro==1.16.0 jsonschema==4.26.0 protobuf==7.37.1 kafka-python==3.0.13 aiokafka==0.15.0 cramjam==2.16.0 python-snappy==0.7.3 lz4==4.4.5 zstandard==0.26.0"
+table_readers="pyiceberg[pyarrow,pyiceberg-core]==0.12.0 duckdb==2.0.0 duckdb-extension-iceberg==2.0.0 duckdb-extension-avro==2.0.0 duckdb-extension-httpfs==2.0.0"
 iceberg_jars="org.apache.iceberg:iceberg-open-api:1.10.0:test-fixtures org.apache.iceberg:iceberg-core:1.10.0 org.apache.iceberg:iceberg-core:1.10.0:tests \
 org.eclipse.jetty:jetty-servlet:11.0.26 org.xerial:sqlite-jdbc:3.50.3.0 org.apache.hadoop:hadoop-client-api:3.4.1 org.apache.hadoop:hadoop-client-runtime:3.4.1"
 spark_package=pyspark==4.0.1
 spark_iceberg=org.apache.iceberg:iceberg-spark-runtime-4.0_2.13:1.10.0
 node_clients="kafkajs@2.2.4 kafkajs-snappy@1.1.0 lz4js@0.2.0 zstd-codec@0.1.5"
 cache="${XDG_CACHE_HOME:-$HOME/.cache}/strandline"
+here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
+python_version=$(cat "$here/../.python-version")
 
 left_out=()
 
@@ -69,7 +71,7 @@ command -v javac >/dev/null || packages+=(openjdk-17-jdk-headless)
 command -v mvn >/dev/null || packages+=(maven)
 command -v node >/dev/null || packages+=(nodejs)
 command -v npm >/dev/null || packages+=(npm)
-for module in kafka:python3-kafka snappy:python3-snappy lz4:python3-lz4 xxhash:python3-xxhash zstandard:python3-zstandard venv:python3-venv ensurepip:python3-venv; do
+for module in kafka:python3-kafka snappy:python3-snappy lz4:python3-lz4 xxhash:python3-xxhash zstandard:python3-zstandard; do
   /usr/bin/python3 -c "import ${module%%:*}" 2>/dev/null || packages+=("${module##*:}")
 done
 if [ ${#packages[@]} -gt 0 ]; then
@@ -92,8 +94,8 @@ if [ ! -e "$libs/.complete" ]; then
   <dependencies>
     <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka_2.13</artifactId><version>$kafka_version</version></dependency>
     <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka-tools</artifactId><version>$kafka_version</version></dependency>
-    <dependency><groupId>org.apache.logging.log4j</groupId><artifactId>log4j-core</artifactId><version>2.25.1</version></dependency>
-    <dependency><groupId>org.apache.logging.log4j</groupId><artifactId>log4j-slf4j-impl</artifactId><version>2.25.1</version></dependency>
+    <dependency><groupId>org.apache.logging.log4j</groupId><artifactId>log4j-core</artifactId><version>2.26.1</version></dependency>
+    <dependency><groupId>org.apache.logging.log4j</groupId><artifactId>log4j-slf4j-impl</artifactId><version>2.26.1</version></dependency>
   </dependencies>
 </project>
 XML
@@ -122,10 +124,10 @@ once() {
   fi
 }
 
-python_venv() { set -f && /usr/bin/python3 -m venv . && bin/pip install -q --disable-pip-version-check $python_clients; }
-readers_venv() { set -f && /usr/bin/python3 -m venv . && bin/pip install -q --disable-pip-version-check $table_readers; }
+python_venv() { set -f && "$here/venv.sh" $python_clients; }
+readers_venv() { set -f && "$here/venv.sh" $table_readers; }
 spark() {
-  /usr/bin/python3 -m venv . && bin/pip install -q --disable-pip-version-check --no-cache-dir "$spark_package" &&
+  "$here/venv.sh" --no-cache-dir "$spark_package" &&
     mvn -B -q dependency:copy "-Dartifact=$spark_iceberg" "-DoutputDirectory=$(echo "$PWD"/lib/python*/site-packages/pyspark/jars)"
 }
 node_modules() { npm install --no-audit --no-fund --loglevel=error --prefix . $node_clients; }
@@ -157,7 +159,7 @@ XML
 }
 kafka_streams() { maven_jars kafka-streams "$kafka_version"; }
 kafka_connect() {
-  maven_jars connect-runtime "$connect_version" && maven_jars connect-file "$connect_version" && maven_jars connect-mirror "$connect_version" &&
+  maven_jars connect-runtime "$kafka_version" && maven_jars connect-file "$kafka_version" && maven_jars connect-mirror "$kafka_version" &&
     mvn -B -q dependency:copy -Dartifact=org.slf4j:slf4j-simple:1.7.36 -DoutputDirectory=.
 }
 kafka_tier() { mvn -B -q dependency:copy "-Dartifact=org.apache.kafka:kafka-storage:$kafka_version:jar:test-fixtures" -DoutputDirectory=.; }
@@ -171,10 +173,10 @@ postgresql() { micromamba create -y -q -p "$PWD/env" --override-channels -c cond
 unpack() { apt-get download -q "$1" && dpkg-deb -x "$1"_*.deb . && rm "$1"_*.deb; }
 prometheus() { unpack prometheus && { [ -x usr/bin/promtool ] || unpack promtool; } && usr/bin/promtool --version; }
 
-once python-clients "$python_clients" python_venv
-once table-readers "$table_readers" readers_venv
+once python-clients "$python_clients on Python $python_version" python_venv
+once table-readers "$table_readers on Python $python_version" readers_venv
 [[ " $* " != *" iceberg-rest "* ]] || once iceberg-rest "$iceberg_jars" iceberg_rest
-[[ " $* " != *" spark "* ]] || once spark "$spark_package $spark_iceberg" spark
+[[ " $* " != *" spark "* ]] || once spark "$spark_package $spark_iceberg on Python $python_version" spark
 [[ " $* " != *" msk-iam "* ]] || once msk-iam "$msk_iam_version" msk_iam
 [[ " $* " != *" debezium "* ]] || once debezium "$debezium_version" debezium
 [[ " $* " != *" postgresql "* ]] || once postgresql "$postgresql_version" postgresql
@@ -182,7 +184,7 @@ once node-clients "$node_clients" node_modules
 once azurite "$azurite_version" azurite
 once oidc-provider "$oidc_provider_version" oidc_provider
 once kafka-streams "$kafka_version" kafka_streams
-once kafka-connect "$connect_version with MirrorMaker" kafka_connect
+once kafka-connect "$kafka_version with MirrorMaker" kafka_connect
 once kafka-tier "$kafka_version" kafka_tier
 once kafka-2 "$kafka_2_version" kafka_2
 once avro "$avro_version" avro
@@ -190,7 +192,7 @@ once prometheus "Debian's" prometheus
 
 # An archive fits one build of Java and one set of jars. The tests also run without
 # archives, so a failure here leaves nothing out.
-archives_script="$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)/class-archives.sh"
+archives_script="$here/class-archives.sh"
 class_archives() { "$archives_script" "$libs" "$cache/kafka-2" || say "Java starts more slowly without class archives; delete $PWD to try again"; }
 once class-archives "$({ java -Xinternalversion; cat "$archives_script"; stat -c '%n %Y' "$libs"/*.jar "$cache"/kafka-2/*.jar; } 2>&1 | cksum)" class_archives
 
@@ -203,6 +205,17 @@ if command -v micromamba >/dev/null; then
   once conda "$conda_packages" conda_env
 fi
 
+# build NAME PACKAGE@VERSION: builds a program into Go's bin folder.
+build() {
+  say "building $2 (some minutes, once)"
+  rm -f "$gobin/$1" # it may be a link
+  # With the Makefile's flags, the standard library and shared modules are compiled once.
+  (cd / && CGO_ENABLED=0 go install -trimpath -gcflags=all=-dwarf=false -ldflags='-s -w' "$2") || left_out+=("$1")
+}
+
+# analyser NAME PACKAGE VERSION: builds a program that reads Go, unless that very build is there.
+analyser() { "$here/built-as.sh" "$gobin/$1" "$3" || build "$1" "$2@$3"; }
+
 # program NAME [PACKAGE@VERSION]: puts a program into Go's bin folder, where the
 # tests look. A program that is already there stays.
 program() {
@@ -210,18 +223,15 @@ program() {
   if [ -x "$cache/conda/env/bin/$1" ]; then
     ln -sf "$cache/conda/env/bin/$1" "$gobin/$1"
   elif [ $# = 2 ]; then
-    say "building $2 (some minutes, once)"
-    rm -f "$gobin/$1" # a link whose target is gone
-    # With the Makefile's flags, the standard library and shared modules are compiled once.
-    (cd / && CGO_ENABLED=0 go install -trimpath -gcflags=all=-dwarf=false -ldflags='-s -w' "$2") || left_out+=("$1")
+    build "$1" "$2"
   elif ! command -v "$1" >/dev/null; then
     say "$1 comes from conda-forge: install micromamba and run make tools again, or put $1 on the PATH"
     left_out+=("$1")
   fi
 }
 
-program golangci-lint "github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v$lint_version"
-program deadcode "golang.org/x/tools/cmd/deadcode@$deadcode_version"
+analyser golangci-lint github.com/golangci/golangci-lint/v2/cmd/golangci-lint "$lint_version"
+analyser deadcode golang.org/x/tools/cmd/deadcode "$deadcode_version"
 program minio "github.com/minio/minio@$minio_source_version"
 program weed   # replace directives in its go.mod often break go install
 program garage # written in Rust

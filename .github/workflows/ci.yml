@@ -29,7 +29,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26" # go.mod would select the first patch
+          go-version: "1.27" # go.mod would select the first patch
           check-latest: true
           cache: false # its one key cannot hold what each stage compiles
       - uses: actions/cache@v5
@@ -70,6 +70,6 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
       - run: make test

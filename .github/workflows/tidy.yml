@@ -22,7 +22,7 @@ jobs:
           ref: ${{ github.head_ref }}
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26" # go.mod would select the first patch
+          go-version: "1.27" # go.mod would select the first patch
           check-latest: true
           cache: false
       # The mark in the message lets Dependabot still rebase.

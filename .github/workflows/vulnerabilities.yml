@@ -23,7 +23,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26" # go.mod would select the first patch
+          go-version: "1.27" # go.mod would select the first patch
           check-latest: true
       - run: go run golang.org/x/vuln/cmd/govulncheck@v1.10.0 ./...
         working-directory: ${{ matrix.module }}

@@ -33,7 +33,7 @@ func TestMakeReplacesOnlyAnUntestedGo(t *testing.T) {
 		want                       string
 		notice, hint               bool
 	}{
-		"the oldest":           {installed: "go1.26.0"},
+		"the oldest":           {installed: "go1.27.0"},
 		"a later patch":        {installed: tested + "9"},
 		"a later series":       {installed: "go1.100.0", want: tested, notice: true},
 		"a release candidate":  {installed: "go1.99rc1", want: tested, notice: true},

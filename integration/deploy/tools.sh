@@ -8,6 +8,7 @@ set -euo pipefail
 
 say() { echo "tools: $*"; }
 cache="${XDG_CACHE_HOME:-$HOME/.cache}/strandline/deploy"
+here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 wanted=" $* "
 left_out=()
 
@@ -35,7 +36,7 @@ conda() {
 
 # Terraform
 once terraform "opentofu=1.11.5 tflint=0.62.1 shellcheck=0.11.0 minio-client=2025.08.13.08.35.41" conda
-venv() { /usr/bin/python3 -m venv . && bin/pip install -q --disable-pip-version-check --no-compile "$@"; }
+venv() { "$here/../venv.sh" --no-compile "$@"; }
 once aws-cli awscli==1.46.2 venv
 # Only the nightly and the long tests ask for these.
 if [ $# -gt 0 ]; then

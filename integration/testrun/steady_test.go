@@ -106,7 +106,7 @@ func TestSteadyFindsAFlakyTest(t *testing.T) {
 		import ("os"; "testing")
 		func TestOld(t *testing.T) { os.Exit(1) }
 		`
-	write("go.mod", "module example\ngo 1.26\n")
+	write("go.mod", "module example\ngo 1.27\n")
 	write("a/a_test.go", old)
 	for _, command := range []string{
 		"init", "add .", "-c user.name=a -c user.email=a@example.com -c commit.gpgsign=false commit -m first",

@@ -1,6 +1,6 @@
 # In the root of a clone, with buildx:
 #   docker buildx build --platform linux/amd64 -f terraform/container/Dockerfile -t strandline:local --load .
-FROM --platform=$BUILDPLATFORM golang:1.26 AS build
+FROM --platform=$BUILDPLATFORM golang:1.27 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
