@@ -17,7 +17,7 @@ import (
 )
 
 // PreviousRelease is the commit of the release before this one. integration/long.mk reads this line.
-const PreviousRelease = "9071d784"
+const PreviousRelease = "0b3b13a9"
 
 // earlierToolchain builds earlier commits if the tests run on a later series of Go, which their libraries refuse.
 const earlierToolchain = "go1.26.8"
