@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -54,7 +53,7 @@ func (s *shareRequest) initAndValidate(h *Handler, c call, groupID, member *stri
 	switch {
 	case h.cfg.Queues == nil || !h.groupKindEnabled(image.ShareFeature):
 		s.outcome = outcome{code: codeUnsupportedVersion}
-	case groupID == nil || len(*groupID) > math.MaxInt16:
+	case groupID == nil:
 		s.outcome = errorOutcome(codeInvalidRequest, "Invalid group id in the request.")
 	case h.authorize(c, access.Read, access.Group, *groupID) != codeNone:
 		s.outcome = deniedOutcome(codeGroupAuthorizationFailed)

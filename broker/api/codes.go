@@ -3,8 +3,6 @@ package api
 import (
 	"context"
 	"errors"
-	"math"
-	"strings"
 
 	"strandline/broker/fetchsession"
 	"strandline/broker/group"
@@ -283,14 +281,7 @@ type outcome struct {
 	text *string
 }
 
-// errorOutcome cuts a text that repeats a client's long value, because older versions give a string a length of 16
-// bits.
-func errorOutcome(code int16, text string) outcome {
-	if len(text) > math.MaxInt16 {
-		text = strings.ToValidUTF8(text[:math.MaxInt16], "")
-	}
-	return outcome{code, &text}
-}
+func errorOutcome(code int16, text string) outcome { return outcome{code, &text} }
 
 // outcomeOf returns the Kafka error code and message for an error.
 func outcomeOf(err error) outcome {

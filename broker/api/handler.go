@@ -221,7 +221,7 @@ func (h *Handler) decode(q *wire.Request, req kmsg.Request, zeroCopy bool) (err 
 func respond(out *wire.Out, q *wire.Request, resp kmsg.Response) {
 	resp.SetVersion(q.Version)
 	out.Begin(q.CorrelationID, resp.IsFlexible() && q.Key != wire.KeyAPIVersions)
-	out.Buf = resp.AppendTo(out.Buf)
+	out.Buf = wire.AppendResponse(out.Buf, resp)
 	out.End()
 }
 

@@ -26,4 +26,6 @@
 //	    of Next.
 //	W4  No request makes its decoder allocate more than a small multiple of its
 //	    own bytes plus a constant.
+//	W5  No string of a request that passes CheckShape, or of a response from
+//	    AppendResponse, is longer than StringBytesMax.
 package wire

@@ -107,7 +107,8 @@ func versionBounds(s string) (lowest, highest int16) {
 }
 
 // CheckShape scans a request's body without allocating. It returns ErrMalformed if the body is truncated or declares
-// too many array elements or tagged fields. Decoding a body that passes costs time and memory proportional to its size.
+// too many array elements or tagged fields. So it does for a string above StringBytesMax, as Apache Kafka does.
+// Decoding a body that passes costs time and memory proportional to its size.
 func (a *API) CheckShape(q *Request) error {
 	w := shapeWalker{
 		cursor:   cursor{b: q.Body},
@@ -118,6 +119,10 @@ func (a *API) CheckShape(q *Request) error {
 	w.fields(a.Shape, true)
 	if w.bad {
 		return fmt.Errorf("%w: body of %s version %d", ErrMalformed, a.Name, q.Version)
+	}
+	if w.longestString > StringBytesMax {
+		return fmt.Errorf("%w: %s version %d has a string of %d bytes, and at most %d are allowed",
+			ErrMalformed, a.Name, q.Version, w.longestString, StringBytesMax)
 	}
 	return nil
 }
@@ -144,6 +149,8 @@ type shapeWalker struct {
 	version  int16
 	flexible bool
 	left     int // array elements left before MaxRequestArrayElements
+
+	longestString int
 }
 
 func (w *shapeWalker) fields(fields []field, tagged bool) {
@@ -159,7 +166,7 @@ func (w *shapeWalker) fields(fields []field, tagged bool) {
 		case fixedField:
 			w.take(f.bytes)
 		case stringField:
-			w.take(w.length(true))
+			w.longestString = max(w.longestString, len(w.take(w.length(true))))
 		case bytesField:
 			w.take(w.length(false))
 		case structArrayField, scalarArrayField:
