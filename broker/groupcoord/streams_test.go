@@ -1,6 +1,7 @@
 package groupcoord
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -118,4 +119,31 @@ func TestOffsetsOfAStreamsGroup(t *testing.T) {
 		k.pass()
 		require.Empty(t, k.list())
 	}, noInitialDelay, "0", "offsets.retention.minutes", "1")
+}
+
+// No request can bring such a string now, but a topology that was stored earlier may have one.
+func TestAStoredTopologyKeepsItsLongString(t *testing.T) {
+	bubble(t, func(t *testing.T, k *kit) {
+		k.w.topic("t", 1)
+		k.w.topic("store", 1)
+		long := strings.Repeat("v", 40_000)
+		changelog := streams.InternalTopic{Name: "store", Configs: []streams.KeyValue{{Key: "k", Value: long}}}
+		topology := streams.Topology{Subtopologies: []streams.Subtopology{
+			{ID: "0", Sources: []string{"t"}, Changelogs: []streams.InternalTopic{changelog}},
+		}}
+		require.Contains(t, string(topology.Encode()), "\x02k\xc1\xb8\x02"+long)
+		joined, err := k.groups.StreamsHeartbeat(t.Context(), "g", streams.Request{
+			MemberID:         "m",
+			RebalanceTimeout: time.Minute,
+			Owned:            &streams.Assignment{},
+			Topology:         &topology,
+		})
+		require.NoError(t, err)
+
+		k.restart()
+		d, err := k.groups.DescribeStreams(t.Context(), "g")
+		require.NoError(t, err)
+		require.Equal(t, long, d.Topology.Subtopologies[0].Changelogs[0].Configs[0].Value)
+		require.Equal(t, joined.MemberEpoch, k.mustStream(joined.MemberEpoch).Generation)
+	}, noInitialDelay, "0")
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -27,6 +28,12 @@ func CheckID(id string) error {
 	}
 	return nil
 }
+
+var errOverlongTopic = fmt.Errorf("%w: a topic's name has over %d bytes", ErrInvalidRequest, math.MaxInt16)
+
+// hasOverlongTopic reports whether a record cannot hold the partition. Metadata must have no such partition, because its
+// Value would be nil, which deletes the transaction.
+func (p Partition) hasOverlongTopic() bool { return len(p.Topic) > math.MaxInt16 }
 
 // Key encodes Kafka's TransactionLogKey.
 func Key(id string) []byte {
@@ -95,7 +102,8 @@ func ParseValue(value []byte) (Metadata, error) {
 			m.Partitions = append(m.Partitions, Partition{t.Topic, p})
 		}
 	}
-	m.Partitions = sortedPartitions(m.Partitions)
+	// No topic has such a name, so it needs no marker.
+	m.Partitions = sortedPartitions(slices.DeleteFunc(m.Partitions, Partition.hasOverlongTopic))
 	v.UnknownTags.Each(func(tag uint32, field []byte) {
 		if tag == lastEpochTag && len(field) == 2 {
 			m.LastEpoch = cluster.ProducerEpoch(binary.BigEndian.Uint16(field))

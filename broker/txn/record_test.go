@@ -1,12 +1,14 @@
 package txn
 
 import (
+	"bytes"
 	"encoding/hex"
 	"math"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -129,4 +131,18 @@ func FuzzRecords(f *testing.F) {
 		require.False(t, m.Fence(TransitionEnv{}).Next.Complete(TransitionEnv{}).Next.State.IsOpen(),
 			"every stored transaction can end")
 	})
+}
+
+func TestATopicThatNoRecordCanHoldNeverDeletesTheTransaction(t *testing.T) {
+	long := strings.Repeat("b", math.MaxInt16+1)
+	stored := bytes.Replace(sample.Value(), []byte("\x02b"), kbin.AppendCompactBytes(nil, []byte(long)), 1)
+	m, err := ParseValue(stored)
+	require.NoError(t, err)
+	want := sample
+	want.Partitions = sample.Partitions[:2]
+	require.Equal(t, want, m)
+	require.NotEmpty(t, m.Value())
+
+	m.State = Ongoing
+	require.ErrorIs(t, m.Add(TransitionEnv{}, m.Producer, Version2, []Partition{{long, 0}}).Err, ErrInvalidRequest)
 }

@@ -116,6 +116,9 @@ func (m Metadata) Add(env TransitionEnv, p Producer, version int16, partitions [
 	if err := m.checkProducer(p); err != nil {
 		return m.unchangedResult(err)
 	}
+	if slices.ContainsFunc(partitions, Partition.hasOverlongTopic) {
+		return m.unchangedResult(errOverlongTopic)
+	}
 	if m.State != Ongoing {
 		m.State, m.StartMs = Ongoing, env.Now.UnixMilli()
 	} else if !slices.ContainsFunc(partitions, func(p Partition) bool { return !m.Has(p) }) {

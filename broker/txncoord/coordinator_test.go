@@ -197,6 +197,9 @@ func TestTheLargestTransactionCanEnd(t *testing.T) {
 		p, err := k.Init(t.Context(), "x", txn.NoProducer, 1000)
 		require.NoError(t, err)
 		err = k.Add(t.Context(), "x", p, 0, []txn.Partition{{Topic: fmt.Sprintf("%065200d", 0)}}, 0)
+		require.ErrorIs(t, err, txn.ErrInvalidRequest)
+		long := []txn.Partition{{Topic: fmt.Sprintf("%032600d", 0)}, {Topic: fmt.Sprintf("%032600d", 1)}}
+		err = k.Add(t.Context(), "x", p, 0, long, 0)
 		require.NoError(t, err)
 		for i := int32(0); err == nil; i++ {
 			err = k.Add(t.Context(), "x", p, 0, []txn.Partition{{Topic: "t", Partition: i}}, 0)

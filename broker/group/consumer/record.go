@@ -76,14 +76,14 @@ type legacyPartitionMetadataValue struct{}
 
 func (v memberValue) Encode() []byte {
 	b := kbin.AppendInt16(nil, roster.RecordValueVersion)
-	b = kbin.AppendCompactNullableString(b, v.instance)
-	b = kbin.AppendCompactNullableString(b, v.rack)
-	b = kbin.AppendCompactString(b, v.clientID)
-	b = kbin.AppendCompactString(b, v.clientHost)
+	b = roster.AppendNullableString(b, v.instance)
+	b = roster.AppendNullableString(b, v.rack)
+	b = roster.AppendString(b, v.clientID)
+	b = roster.AppendString(b, v.clientHost)
 	b = roster.AppendStrings(b, v.topics)
-	b = kbin.AppendCompactNullableString(b, v.regex)
+	b = roster.AppendNullableString(b, v.regex)
 	b = kbin.AppendInt32(b, roster.ToMillis(v.rebalanceTimeout))
-	b = kbin.AppendCompactNullableString(b, v.assignor)
+	b = roster.AppendNullableString(b, v.assignor)
 	// Apache Kafka reads an absent field as an empty struct, so null must be written explicitly.
 	if v.classic == nil {
 		return roster.AppendTaggedFields(b, []byte{0})
@@ -92,7 +92,7 @@ func (v memberValue) Encode() []byte {
 	c = kbin.AppendInt32(c, roster.ToMillis(v.classic.sessionTimeout))
 	c = kbin.AppendCompactArrayLen(c, len(v.classic.protocols))
 	for _, p := range v.classic.protocols {
-		c = kbin.AppendCompactString(c, p.Name)
+		c = roster.AppendString(c, p.Name)
 		c = kbin.AppendCompactBytes(c, p.Metadata)
 		c = roster.AppendTaggedFields(c, nil)
 	}

@@ -223,11 +223,25 @@ func AppendTaggedFields(b, tag0Value []byte) []byte {
 	return append(b, tag0Value...)
 }
 
+// AppendString appends a compact string of any length. kbin would append nothing for one above 32,767 bytes. No request
+// has such a string, but a stored topology may, and its record must stay whole when it is written again.
+func AppendString(b []byte, s string) []byte {
+	return append(kbin.AppendUvarint(b, uint32(len(s))+1), s...)
+}
+
+// AppendNullableString is AppendString for a string that may be null.
+func AppendNullableString(b []byte, s *string) []byte {
+	if s == nil {
+		return append(b, 0)
+	}
+	return AppendString(b, *s)
+}
+
 // AppendStrings appends an array of strings.
 func AppendStrings(b []byte, list []string) []byte {
 	b = kbin.AppendCompactArrayLen(b, len(list))
 	for _, s := range list {
-		b = kbin.AppendCompactString(b, s)
+		b = AppendString(b, s)
 	}
 	return b
 }

@@ -42,8 +42,8 @@ func (v memberValue) Encode() []byte {
 	if v.rack != "" {
 		rack = &v.rack
 	}
-	b := kbin.AppendCompactNullableString(kbin.AppendInt16(nil, roster.RecordValueVersion), rack)
-	b = kbin.AppendCompactString(kbin.AppendCompactString(b, v.client.ID), v.client.Host)
+	b := roster.AppendNullableString(kbin.AppendInt16(nil, roster.RecordValueVersion), rack)
+	b = roster.AppendString(roster.AppendString(b, v.client.ID), v.client.Host)
 	return roster.AppendTaggedFields(roster.AppendStrings(b, v.topics), nil)
 }
 

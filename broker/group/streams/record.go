@@ -71,7 +71,7 @@ func readValues[T any](r *roster.Reader, value func() T) (list []T) {
 }
 
 func appendPair(b []byte, p KeyValue) []byte {
-	return kbin.AppendCompactString(kbin.AppendCompactString(b, p.Key), p.Value)
+	return roster.AppendString(roster.AppendString(b, p.Key), p.Value)
 }
 
 func readPair(r *roster.Reader) KeyValue { return KeyValue{r.CompactString(), r.CompactString()} }
@@ -90,14 +90,14 @@ func readGroup(r *roster.Reader) groupValue {
 
 // Encode implements roster.RecordValue.
 func (v memberValue) Encode() []byte {
-	b := kbin.AppendCompactNullableString(kbin.AppendCompactNullableString(versionPrefix(), v.instance), v.rack)
-	b = kbin.AppendCompactString(kbin.AppendCompactString(b, v.client.ID), v.client.Host)
+	b := roster.AppendNullableString(roster.AppendNullableString(versionPrefix(), v.instance), v.rack)
+	b = roster.AppendString(roster.AppendString(b, v.client.ID), v.client.Host)
 	b = kbin.AppendInt32(kbin.AppendInt32(b, roster.ToMillis(v.rebalanceTimeout)), v.topologyEpoch)
-	b = kbin.AppendCompactString(b, v.process)
+	b = roster.AppendString(b, v.process)
 	if v.endpoint == nil {
 		b = kbin.AppendInt8(b, -1)
 	} else {
-		b = kbin.AppendCompactString(kbin.AppendInt8(b, 1), v.endpoint.Host)
+		b = roster.AppendString(kbin.AppendInt8(b, 1), v.endpoint.Host)
 		b = roster.AppendTaggedFields(kbin.AppendUint16(b, v.endpoint.Port), nil)
 	}
 	return roster.AppendTaggedFields(appendStructs(b, v.tags, appendPair), nil)
@@ -124,7 +124,7 @@ func readMember(r *roster.Reader) memberValue {
 // Encode returns the value of the topology's record.
 func (t Topology) Encode() []byte {
 	topic := func(b []byte, t InternalTopic) []byte {
-		b = kbin.AppendInt16(kbin.AppendInt32(kbin.AppendCompactString(b, t.Name), t.Partitions), t.Replication)
+		b = kbin.AppendInt16(kbin.AppendInt32(roster.AppendString(b, t.Name), t.Partitions), t.Replication)
 		return appendStructs(b, t.Configs, appendPair)
 	}
 	copartition := func(b []byte, c Copartition) []byte {
@@ -139,7 +139,7 @@ func (t Topology) Encode() []byte {
 	}
 	return roster.AppendTaggedFields(appendStructs(kbin.AppendInt32(versionPrefix(), t.Epoch), t.Subtopologies,
 		func(b []byte, s Subtopology) []byte {
-			b = roster.AppendStrings(roster.AppendStrings(kbin.AppendCompactString(b, s.ID), s.Sources), nil)
+			b = roster.AppendStrings(roster.AppendStrings(roster.AppendString(b, s.ID), s.Sources), nil)
 			b = roster.AppendStrings(appendStructs(b, s.Changelogs, topic), s.Sinks)
 			return appendStructs(appendStructs(b, s.Repartitions, topic), s.Copartitions, copartition)
 		}), nil)
@@ -184,7 +184,7 @@ func (s *subtopologyIDs) appendTasks(b []byte, a roster.Assignment, h roster.Par
 					epochs = kbin.AppendInt32(epochs, h[id][p])
 				}
 			}
-			b = roster.AppendTaggedFields(roster.AppendInt32s(kbin.AppendCompactString(b, s.subtopology(id)), a[id]), epochs)
+			b = roster.AppendTaggedFields(roster.AppendInt32s(roster.AppendString(b, s.subtopology(id)), a[id]), epochs)
 		}
 	}
 	return kbin.AppendCompactArrayLen(b, 0)
