@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/tiering/objstore/httpstore"
+	"strandline/tiering/objstore/s3proto"
 )
 
 func TestRenewedKeysAreRead(t *testing.T) {
@@ -22,7 +23,9 @@ func TestRenewedKeysAreRead(t *testing.T) {
 	const start = "[broker]\naws_access_key_id=id\n"
 	synctest.Test(t, func(t *testing.T) {
 		require.NoError(t, os.WriteFile(file, []byte(start+"aws_secret_access_key=old"), 0o600))
-		cfg, err := Load(t.Context(), httpstore.Config{Bucket: "bucket", Region: "eu-west-1"})
+		session, err := s3proto.NewSession(httpstore.Config{Bucket: "bucket", Region: "eu-west-1"})
+		require.NoError(t, err)
+		cfg, err := Load(t.Context(), session)
 		require.NoError(t, err)
 		for _, step := range []struct{ content, want string }{
 			{"", "old"},

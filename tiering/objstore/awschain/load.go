@@ -12,11 +12,15 @@ import (
 
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/httpstore"
+	"strandline/tiering/objstore/s3proto"
 )
 
 // Load returns the SDK's configuration for a bucket, without retries. Its credentials are the configured keys, or else
-// the default chain. It sends no request.
-func Load(ctx context.Context, c httpstore.Config, more ...func(*awsconfig.LoadOptions) error) (aws.Config, error) {
+// the default chain, which the session's denied requests then renew. It sends no request.
+func Load(
+	ctx context.Context, session *s3proto.Session, more ...func(*awsconfig.LoadOptions) error,
+) (aws.Config, error) {
+	c := session.Config
 	// The SDK adds the CA bundle of its configuration only to a BuildableClient.
 	buildable := awshttp.NewBuildableClient().WithTransportOptions(httpstore.ConfigureTransport)
 	opts := append([]func(*awsconfig.LoadOptions) error{
@@ -24,9 +28,6 @@ func Load(ctx context.Context, c httpstore.Config, more ...func(*awsconfig.LoadO
 		awsconfig.WithHTTPClient(buildable.WithTimeout(httpstore.IssuerTimeout)),
 		awsconfig.WithEndpointCredentialOptions(func(o *endpointcreds.Options) {
 			o.HTTPClient = awshttp.NewBuildableClient().WithTimeout(httpstore.IssuerTimeout)
-		}),
-		awsconfig.WithCredentialsCacheOptions(func(o *aws.CredentialsCacheOptions) {
-			o.ExpiryWindow = httpstore.RenewalLead
 		}),
 		awsconfig.WithRetryer(func() aws.Retryer { return aws.NopRetryer{} }),
 		awsconfig.WithLogger(logging.Nop{}),
@@ -49,7 +50,9 @@ func Load(ctx context.Context, c httpstore.Config, more ...func(*awsconfig.LoadO
 		}
 	}
 	if c.AccessKeyID == "" {
-		cfg.Credentials = newRenewingCredentials(cfg, opts)
+		chain := newRenewingCredentials(cfg, opts)
+		cfg.Credentials = chain
+		session.RefreshCredentials = chain.refresh
 	}
 	return cfg, nil
 }

@@ -41,6 +41,8 @@ type issuer struct {
 	*httptest.Server
 	refusal atomic.Pointer[refusal]
 	expiry  atomic.Pointer[time.Time] // of the credentials
+	// sessions counts those of STS. A session's token is its number.
+	sessions atomic.Int32
 }
 
 func startIssuer(t *testing.T) *issuer {
@@ -69,9 +71,9 @@ func (i *issuer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(w, "brokers")
 	case r.Method == http.MethodPost:
 		fmt.Fprintf(w, `<AssumeRoleWithWebIdentityResponse %s><AssumeRoleWithWebIdentityResult><Credentials>
-			<AccessKeyId>role</AccessKeyId><SecretAccessKey>s</SecretAccessKey><SessionToken>t</SessionToken>
+			<AccessKeyId>role</AccessKeyId><SecretAccessKey>s</SecretAccessKey><SessionToken>%d</SessionToken>
 			<Expiration>%s</Expiration></Credentials></AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>`,
-			namespace, expiry)
+			namespace, i.sessions.Add(1), expiry)
 	default:
 		fmt.Fprintf(w, `{"Code":"Success","AccessKeyId":"role","SecretAccessKey":"s","Token":"t","Expiration":%q}`, expiry)
 	}
@@ -211,12 +213,43 @@ func TestKeysOutlastTheirIssuerUntilShortlyBeforeTheyExpire(t *testing.T) {
 		useAWSIssuer(t, i)
 		t.Setenv("AWS_WEB_IDENTITY_TOKEN_FILE", tokenFile(t))
 		t.Setenv("AWS_ROLE_ARN", "arn:aws:iam::123456789012:role/brokers")
-		i.expiry.Store(new(time.Now().Add(httpstore.RenewalLead))) // the SDK's own cache has given these keys up
+		i.expiry.Store(new(time.Now().Add(httpstore.RenewalLead))) // due for renewal
 		s := openEmptyBucket(t, driver)
 		for range 2 {
 			_, err := s.Get(t.Context(), "k", 0, 1)
 			require.ErrorIs(t, err, objstore.ErrNotFound, driver)
 			i.refusal.Store(&refusal{})
+		}
+	}
+}
+
+// A revoked session gets AccessDenied, and that of a role which was made anew gets one of the others.
+func TestASessionThatTheStoreRejectsIsReplaced(t *testing.T) {
+	rejections := map[string]int{"AccessDenied": 403, "InvalidAccessKeyId": 403, "InvalidToken": 400, "ExpiredToken": 400}
+	for driver, open := range s3DriversByName {
+		for code, status := range rejections {
+			t.Run(driver+"/"+code, func(t *testing.T) {
+				useAWSIssuer(t, startIssuer(t))
+				t.Setenv("AWS_WEB_IDENTITY_TOKEN_FILE", tokenFile(t))
+				t.Setenv("AWS_ROLE_ARN", "arn:aws:iam::123456789012:role/brokers")
+				bucket := handlerTransport(func(w http.ResponseWriter, r *http.Request) {
+					if r.Header.Get("X-Amz-Security-Token") == "1" {
+						answer(status, code)(w, r)
+						return
+					}
+					answer(http.StatusNotFound, "NoSuchKey")(w, r)
+				})
+				s, err := open(t.Context(), httpstore.Config{Bucket: "logs", Region: "eu-west-1", Transport: bucket})
+				require.NoError(t, err)
+
+				_, err = s.Get(t.Context(), "k", 0, 1)
+				require.ErrorIs(t, err, objstore.ErrAccess)
+				require.NotContains(t, err.Error(), "remote.store.access.key.id")
+				require.Eventually(t, func() bool {
+					_, err := s.Get(t.Context(), "k", 0, 1)
+					return errors.Is(err, objstore.ErrNotFound)
+				}, time.Minute, time.Millisecond)
+			})
 		}
 	}
 }
@@ -252,7 +285,7 @@ func TestTheMinioDriverSignsWithARolesKeysAndToken(t *testing.T) {
 	_, err = s.Head(t.Context(), "k")
 	require.NotNil(t, signed, err)
 	require.Contains(t, signed.Header.Get("Authorization"), "Credential=role/")
-	require.Equal(t, "t", signed.Header.Get("X-Amz-Security-Token"))
+	require.Equal(t, "1", signed.Header.Get("X-Amz-Security-Token"))
 }
 
 func TestTheMinioDriverAssumesARoleWithoutARegion(t *testing.T) {

@@ -29,6 +29,8 @@ type Renewer[T comparable] struct {
 	mu      sync.Mutex
 	current lease[T]
 	hadAny  bool
+	// refreshAt is the earliest time of the next Refresh.
+	refreshAt time.Time
 }
 
 // A Fetcher asks an issuer for credentials. Those with a zero expiry last for ever. It must end by itself.
@@ -98,6 +100,19 @@ func (r *Renewer[T]) renew(fetch Fetcher[T]) (T, error) {
 		r.hadAny = true
 	}
 	return credentials, err
+}
+
+// Refresh renews the credentials in the background, unless it did so within renewalPause. The present ones stay until
+// new ones have arrived, because a store that denies one request may allow others.
+func (r *Renewer[T]) Refresh(fetch Fetcher[T]) {
+	now := time.Now()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if now.Before(r.refreshAt) {
+		return
+	}
+	r.refreshAt = now.Add(renewalPause)
+	r.fetches.DoChan("", func() (any, error) { return r.renew(fetch) })
 }
 
 // Discard forgets credentials that the store has rejected, unless newer ones have replaced them.

@@ -88,3 +88,35 @@ func TestPermanentCredentialsStayUntilTheyAreDiscarded(t *testing.T) {
 	r.Discard(1)
 	require.Equal(t, 2, get(t.Context()))
 }
+
+func TestARefreshKeepsTheCredentialsUntilNewOnesArrive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var r Renewer[int]
+		var asked int
+		var refusal error
+		fetch := func() (int, time.Time, error) {
+			asked++
+			return asked, time.Now().Add(time.Hour), refusal
+		}
+		get := func() int {
+			synctest.Wait()
+			got, _, err := r.Get(t.Context(), fetch)
+			require.NoError(t, err)
+			return got
+		}
+		require.Equal(t, 1, get())
+
+		refusal = CredentialsError{Cause: context.DeadlineExceeded}
+		r.Refresh(fetch)
+		require.Equal(t, 1, get())
+
+		refusal = nil
+		time.Sleep(renewalPause - time.Nanosecond)
+		r.Refresh(fetch)
+		require.Equal(t, 1, get())
+
+		time.Sleep(time.Nanosecond)
+		r.Refresh(fetch)
+		require.Equal(t, 3, get())
+	})
+}

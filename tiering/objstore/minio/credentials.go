@@ -9,16 +9,16 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"strandline/tiering/objstore/awschain"
-	"strandline/tiering/objstore/httpstore"
+	"strandline/tiering/objstore/s3proto"
 )
 
 // credentialsOf returns the configured keys, or else the AWS default chain.
-func credentialsOf(ctx context.Context, c httpstore.Config) (*credentials.Credentials, error) {
-	if c.AccessKeyID != "" {
+func credentialsOf(ctx context.Context, session *s3proto.Session) (*credentials.Credentials, error) {
+	if c := session.Config; c.AccessKeyID != "" {
 		return credentials.NewStaticV4(c.AccessKeyID, c.SecretAccessKey, c.SessionToken), nil
 	}
 	// This driver needs no region, but the SDK needs one to assume a role.
-	cfg, err := awschain.Load(ctx, c, awsconfig.WithDefaultRegion("us-east-1"))
+	cfg, err := awschain.Load(ctx, session, awsconfig.WithDefaultRegion("us-east-1"))
 	if err != nil {
 		return nil, err
 	}

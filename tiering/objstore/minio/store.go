@@ -25,7 +25,7 @@ func Open(ctx context.Context, cfg httpstore.Config) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	keys, err := credentialsOf(ctx, session.Config)
+	keys, err := credentialsOf(ctx, session)
 	if err != nil {
 		return nil, err
 	}

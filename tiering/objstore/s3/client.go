@@ -21,7 +21,7 @@ import (
 // newClient creates an SDK client without the features that objstore provides, such as retries.
 func newClient(ctx context.Context, session *s3proto.Session) (*s3.Client, error) {
 	c := session.Config
-	cfg, err := awschain.Load(ctx, c,
+	cfg, err := awschain.Load(ctx, session,
 		awsconfig.WithRequestChecksumCalculation(aws.RequestChecksumCalculationWhenRequired),
 		awsconfig.WithResponseChecksumValidation(aws.ResponseChecksumValidationWhenRequired))
 	if err != nil {

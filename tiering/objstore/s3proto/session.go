@@ -1,6 +1,7 @@
 package s3proto
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -17,6 +18,10 @@ import (
 // the driver's Store.
 type Session struct {
 	*httpstore.Session
+	// RefreshCredentials is called for each request that the store denies. It is nil if the keys are configured, and
+	// must not wait.
+	RefreshCredentials func()
+
 	configuredChecksum Checksum
 	send               DriverCalls
 	expirations        objstore.Expirations
@@ -104,6 +109,10 @@ func (s *Session) WrapError(ctx context.Context, op objstore.Verb, key string, e
 	}
 	if op == objstore.VerbList && errors.Is(found.Class, objstore.ErrInvalid) && s.isDirectoryBucket() {
 		found.Remedy = directoryBucketAdvice
+	}
+	if s.RefreshCredentials != nil && errors.Is(found.Class, objstore.ErrAccess) {
+		s.RefreshCredentials()
+		found.Remedy = cmp.Or(found.ChainRemedy, found.Remedy)
 	}
 	if isErrorPage {
 		found.Remedy = httpstore.ErrorPageRemedy(page.Status)
