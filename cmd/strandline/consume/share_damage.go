@@ -13,8 +13,8 @@ import (
 // damageCheckInterval is how often a worker without records looks for the cause.
 const damageCheckInterval = 5 * time.Second
 
-// damageChecks finds the damaged batch at which a share group has stopped. kgo retries such a ShareFetch without
-// reporting it, so a plain Fetch has to ask.
+// damageChecks finds the damaged batch at which a share group has stopped. kgo does not report the offset of
+// such a ShareFetch, so a plain Fetch has to ask.
 type damageChecks struct {
 	last time.Time
 	// reads has the latest check of each partition. An offset is read once, because it may come from the tier.

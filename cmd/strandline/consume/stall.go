@@ -1,18 +1,20 @@
 package consume
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"strandline/admin/client"
 )
 
-// failedRead is a broker's answer that it cannot read an offset. The client library retries such reads without
-// reporting them.
+// failedRead is a broker's answer that it cannot read an offset. The client library retries such reads, and does not
+// report their offsets.
 type failedRead struct {
 	partition int32
 	offset    int64
@@ -24,6 +26,28 @@ func (c *consumer) noteFailedRead(partition int32, offset int64, err error) {
 	for _, code := range []*kerr.Error{kerr.CorruptMessage, kerr.KafkaStorageError} {
 		if errors.Is(err, code) {
 			c.failedRead = &failedRead{partition, offset, code}
+		}
+	}
+}
+
+// isDamage reports whether a broker has refused a damaged batch. That ends no read at once, because the broker may heal
+// the batch, and the other partitions can go on.
+func isDamage(e kgo.FetchError) bool { return errors.Is(e.Err, kerr.CorruptMessage) }
+
+// isIdle reports whether a poll has brought neither records nor an error that its caller must handle.
+func isIdle(fetches kgo.Fetches) bool {
+	return fetches.NumRecords() == 0 && !slices.ContainsFunc(fetches.Errors(), func(e kgo.FetchError) bool {
+		return !isDamage(e) && !errors.Is(e.Err, context.DeadlineExceeded)
+	})
+}
+
+// warnOfDamagedPartitions says once for each partition why a read that has no end does not go on there.
+func (f *consumeFlags) warnOfDamagedPartitions(c *consumer, fetches kgo.Fetches) {
+	for _, e := range fetches.Errors() {
+		if isDamage(e) && !slices.Contains(c.warnedOfDamage, e.Partition) {
+			c.warnedOfDamage = append(c.warnedOfDamage, e.Partition)
+			f.Notef("warning: partition %d waits at a damaged batch; "+
+				"`strandline cluster status` names the damaged offsets and the remedy", e.Partition)
 		}
 	}
 }

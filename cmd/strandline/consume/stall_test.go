@@ -99,3 +99,22 @@ func TestAStalledReadReportsTheBrokersAnswer(t *testing.T) {
 		})
 	}
 }
+
+func TestAReadWithoutAnEndWaitsForDamageToHeal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		broker := refusingBroker{kerr.CorruptMessage.Code}
+		f := consumeFlags{Flags: client.FlagsWithDialer(broker.dial, "broker:9092", 3*time.Second)}
+		from := kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"t": {0: kgo.NewOffset().At(40)}})
+		ctx, c, err := f.newConsumer(t.Context(), "t", from)
+		require.NoError(t, err)
+		for range 3 {
+			fetches, err := f.fetch(ctx, c, nil, nil, false)
+			require.NoError(t, err)
+			require.ErrorIs(t, fetches.Err(), kerr.CorruptMessage)
+			require.NoError(t, f.fatalFetchError("group", fetches))
+		}
+		require.Equal(t, []int32{0}, c.warnedOfDamage)
+		c.Shutdown()
+		time.Sleep(time.Second) // the broker finishes its last answers
+	})
+}
