@@ -37,6 +37,16 @@ jobs:
           path: ${{ runner.temp }}/cache
           key: go-${{ matrix.stage }}-${{ hashFiles('go.sum', 'table/go.sum', 'Makefile', 'integration/kit/builds.go') }}
           restore-keys: go-${{ matrix.stage }}-
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: "25"
+      - uses: actions/setup-node@v6
+        with:
+          node-version: "26"
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none

@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"crypto/rand"
 	"fmt"
-	"go/version"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -19,7 +17,8 @@ import (
 // PreviousRelease is the commit of the release before this one. integration/long.mk reads this line.
 const PreviousRelease = "0b3b13a9"
 
-// earlierToolchain builds earlier commits if the tests run on a later series of Go, which their libraries refuse.
+// earlierToolchain builds earlier commits. They were released with that series, and their libraries may refuse a later
+// one.
 const earlierToolchain = "go1.26.8"
 
 // EarlierBuild returns the server of an earlier commit. It builds that once for each machine, and keeps it with the
@@ -51,10 +50,8 @@ func buildCommit(t testing.TB, commit string, flags []string, binary string) {
 	t.Helper()
 	run := func(dir, name string, args ...string) string {
 		cmd := exec.Command(name, args...)
-		cmd.Dir, cmd.Env = dir, append(os.Environ(), "CGO_ENABLED=0") // shares the cache of make build
-		if version.Lang(runtime.Version()) != version.Lang(earlierToolchain) {
-			cmd.Env = append(cmd.Env, "GOTOOLCHAIN="+earlierToolchain, "GOROOT=")
-		}
+		cmd.Dir = dir
+		cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOTOOLCHAIN="+earlierToolchain, "GOROOT=")
 		out, err := cmd.CombinedOutput()
 		require.NoError(t, err, "%s %v: %s", name, args, out)
 		return strings.TrimSpace(string(out))
