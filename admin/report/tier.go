@@ -161,7 +161,7 @@ type TierPartition struct {
 	Attachment      *Attachment      `json:"attachment,omitempty"`
 }
 
-// Reads says what a replica of a tiered partition needs for its reads. Release 0.15 leaves both fields out.
+// Reads says what a replica of a tiered partition needs for its reads.
 type Reads struct {
 	// WholeLog says that the replica of a compacted topic keeps every record, and the tier is only its backup.
 	WholeLog bool `json:"wholeLog,omitempty"`

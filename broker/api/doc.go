@@ -51,5 +51,5 @@
 //	    the failure waits 10 ms for the remote tier.
 //	A10 A batch with acks=0 that is refused with NOT_LEADER goes to its leader at most once, over
 //	    one hop, unless it has a producer id. The broker that the client asked checks the rights.
-//	    The client's later batches can overtake it. A leader of 0.15 refuses it.
+//	    The client's later batches can overtake it.
 package api

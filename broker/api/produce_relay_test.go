@@ -279,7 +279,7 @@ func TestARelayIsNeverRepeated(t *testing.T) {
 		answer func(context.Context, api.ForwardedRequest) ([]byte, error)
 		took   time.Duration
 	}{
-		"a leader of 0.15": {answer: func(_ context.Context, f api.ForwardedRequest) ([]byte, error) {
+		"a leader that refuses": {answer: func(_ context.Context, f api.ForwardedRequest) ([]byte, error) {
 			return nil, fmt.Errorf("key %d is not forwarded", f.Key)
 		}},
 		"a frozen leader": {took: 5 * time.Second, answer: func(ctx context.Context, _ api.ForwardedRequest) ([]byte, error) {

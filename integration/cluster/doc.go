@@ -13,6 +13,6 @@
 // # Upgrades
 //
 // TestRollingUpgrade starts from the previous release, goes back, and upgrades again. The tests in
-// upgrade_level_test.go begin at a low format level, which the upgrade raises. For older releases,
+// upgrade_ways_test.go stop all nodes, keep an old controller, or have a lone broker. For older releases,
 // integration/samples has stored data.
 package cluster

@@ -14,8 +14,8 @@ import (
 // raisedLevel is the format level that an upgrade gives every cluster.
 const raisedLevel = 9
 
-// lowCluster began on the previous release, at a format level without transactions.
-type lowCluster struct {
+// upgradedCluster began on the previous release.
+type upgradedCluster struct {
 	*kit.Cluster
 	t            *testing.T
 	admin        *kadm.Client
@@ -23,17 +23,15 @@ type lowCluster struct {
 	transactions int      // committed to the topic "once"
 }
 
-func newLowCluster(t *testing.T, voters int) *lowCluster {
+func newUpgradedCluster(t *testing.T, voters int) *upgradedCluster {
 	c := kit.NewCluster(t, voters, map[string]string{
 		"offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "3",
-		"log.remote.storage.enable": "false", // an upload can raise the level
 	})
-	return &lowCluster{Cluster: c, t: t, admin: kadm.NewClient(c.Client())}
+	return &upgradedCluster{Cluster: c, t: t, admin: kadm.NewClient(c.Client())}
 }
 
-// begin stores records, an offset, and a transaction.version that is not the default. Low levels store that feature in
-// another form.
-func (c *lowCluster) begin(previous string, level int) {
+// begin stores records, an offset, and a transaction.version that is not the default.
+func (c *upgradedCluster) begin(previous string) {
 	for _, s := range c.Nodes {
 		s.Build = previous
 	}
@@ -45,10 +43,9 @@ func (c *lowCluster) begin(previous string, level int) {
 	require.Zero(c.t, code, stderr)
 	c.writeAndCommit()
 	c.AwaitInSync("t", "__consumer_offsets")
-	require.Equal(c.t, level, c.Node(1).Feature(levelFeature))
 }
 
-func (c *lowCluster) writeAndCommit() {
+func (c *upgradedCluster) writeAndCommit() {
 	value := fmt.Sprint("v-", len(c.records))
 	c.Write("t", 0, value)
 	c.records = append(c.records, value)
@@ -56,12 +53,12 @@ func (c *lowCluster) writeAndCommit() {
 		kadm.OffsetsList{{Topic: "t", At: int64(len(c.records)), LeaderEpoch: -1}}.Offsets())
 }
 
-// requireWhole requires that every node knows the raised level, and that the cluster has all its data and takes more.
-func (c *lowCluster) requireWhole() {
+// requireWhole requires that every node knows the format level, and that the cluster has all its data and takes more.
+func (c *upgradedCluster) requireWhole() {
 	t := c.t
 	c.AwaitInSync("t", "once", "__consumer_offsets")
 	for _, s := range c.Nodes {
-		kit.Eventually(t, kit.ClusterTimeout, "the node knows the raised level", func() bool {
+		kit.Eventually(t, kit.ClusterTimeout, "the node knows the format level", func() bool {
 			return s.Feature(levelFeature) == raisedLevel
 		})
 		require.Equal(t, 1, s.Feature("transaction.version"))
@@ -83,21 +80,21 @@ func (c *lowCluster) requireWhole() {
 	c.AwaitInSync("__transaction_state")
 }
 
-func (c *lowCluster) restartAs(id int32, build string) {
+func (c *upgradedCluster) restartAs(id int32, build string) {
 	c.Node(id).Build = build
 	c.Node(id).Restart(false)
 	c.requireWhole()
 }
 
 // The metadata still registers the killed node's old process as running.
-func TestUpgradeFromALowLevelWithAllNodesStopped(t *testing.T) {
+func TestUpgradeWithAllNodesStopped(t *testing.T) {
 	previous, ok := kit.EarlierBuild(t, kit.PreviousRelease)
 	if !ok {
 		t.Skip("this checkout lacks the previous release")
 	}
 	t.Parallel()
-	c := newLowCluster(t, 3)
-	c.begin(previous, 2)
+	c := newUpgradedCluster(t, 3)
+	c.begin(previous)
 
 	controller := c.Controller()
 	require.Zero(t, c.Node(controller%3+1).Stop())
@@ -111,18 +108,17 @@ func TestUpgradeFromALowLevelWithAllNodesStopped(t *testing.T) {
 	c.requireWhole()
 }
 
-// Node 1 is the only voter, so the previous release keeps the controller until that node's turn. Such a controller
-// raises the level only on request.
-func TestRollingUpgradeFromALowLevelUnderAnOldController(t *testing.T) {
+// Node 1 is the only voter, so the previous release keeps the controller until that node's turn.
+func TestRollingUpgradeUnderAnOldController(t *testing.T) {
 	previous, ok := kit.EarlierBuild(t, kit.PreviousRelease)
 	if !ok {
 		t.Skip("this checkout lacks the previous release")
 	}
 	t.Parallel()
-	c := newLowCluster(t, 1)
+	c := newUpgradedCluster(t, 1)
 	c.Add(nil)
 	c.Add(nil)
-	c.begin(previous, 2)
+	c.begin(previous)
 
 	for _, build := range []string{"", previous} {
 		for _, id := range []int32{3, 2, 1} {
@@ -138,8 +134,8 @@ func TestALoneBrokerUpgradesAndGoesBack(t *testing.T) {
 		t.Skip("this checkout lacks the previous release")
 	}
 	t.Parallel()
-	c := newLowCluster(t, 1)
-	c.begin(previous, 1)
+	c := newUpgradedCluster(t, 1)
+	c.begin(previous)
 	for _, build := range []string{"", previous, ""} {
 		c.restartAs(1, build)
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -89,10 +88,9 @@ func awaitRefusal(t *testing.T, s *kit.Server) map[string]string {
 }
 
 // stoppedWithPayroll returns a stopped broker with an ACL and uploaded records, and its store.
-func stoppedWithPayroll(t *testing.T, build string) (s *kit.Server, store string) {
+func stoppedWithPayroll(t *testing.T) (s *kit.Server, store string) {
 	store = "file://" + t.TempDir()
 	s = setAll(kit.New(t, t.TempDir(), map[string]string{"remote.store.url": store}), withAuthorizer)
-	s.Build = build
 	s.MustStart()
 	for _, line := range []string{"topic create payroll", "produce payroll", grantToAnn, "tier flush"} {
 		commandEnds(t, s, 0, line)
@@ -103,7 +101,7 @@ func stoppedWithPayroll(t *testing.T, build string) (s *kit.Server, store string
 
 func TestABrokerWithoutItsAuthorizerStartsOnlyOnLoopbackOrOnPurpose(t *testing.T) {
 	t.Parallel()
-	s, _ := stoppedWithPayroll(t, "")
+	s, _ := stoppedWithPayroll(t)
 	dropAuthorizer(s)
 	s.MustStart()
 	require.Contains(t, s.Log(), "so its clients may do everything")
@@ -190,7 +188,7 @@ func TestOneBrokerOfThreeCannotDropTheACLs(t *testing.T) {
 
 func TestARecoveryOrAttachmentDropsACLsOnlyOnPurpose(t *testing.T) {
 	t.Parallel()
-	_, store := stoppedWithPayroll(t, "")
+	_, store := stoppedWithPayroll(t)
 	for _, c := range []struct{ key, command string }{
 		{"remote.attach.url", "tier attach --execute"},
 		{"remote.store.url", "tier recover --execute"},
@@ -276,44 +274,9 @@ func TestAControllerCannotLoseItsSecuritySettings(t *testing.T) {
 	requirePayroll(t, broker)
 }
 
-func TestAnOpenClusterWithRecoveredACLsUpgrades(t *testing.T) {
-	previous, ok := kit.EarlierBuild(t, kit.PreviousRelease)
-	if !ok {
-		t.Skip("this checkout lacks the previous release")
-	}
-	t.Parallel()
-	_, store := stoppedWithPayroll(t, previous)
-	c := kit.NewCluster(t, 3, map[string]string{
-		"remote.store.url": store,
-		"admin.listeners":  exposedAdmin,
-		"console.enable":   "true",
-	})
-	for _, s := range c.Nodes {
-		s.Build = previous
-	}
-	c.Start()
-	commandEnds(t, c.Node(1), 0, "tier recover --execute")
-
-	for _, s := range c.Nodes {
-		c.AwaitInSync("payroll")
-		require.Zero(t, s.Stop())
-		s.Build = ""
-		s.Spawn()
-		setAll(s, awaitRefusal(t, s)).MustStart()
-		requirePayroll(t, s)
-		s.Admin = regexp.MustCompile(`//.*:`).ReplaceAllString(s.Admin, "//127.0.0.1:")
-		status, body := s.Get("/console/")
-		require.Equal(t, http.StatusOK, status, body)
-	}
-	c.Node(1).Build = previous
-	c.Node(1).Restart(false)
-	c.AwaitInSync("payroll")
-	requirePayroll(t, c.Node(1))
-}
-
 func TestAStartClosesFoldersThatOtherUsersCouldRead(t *testing.T) {
 	t.Parallel()
-	s, store := stoppedWithPayroll(t, "")
+	s, store := stoppedWithPayroll(t)
 	folders := []string{strings.TrimPrefix(store, "file://")}
 	for _, name := range []string{"logs", "metadata", "cache"} {
 		folders = append(folders, filepath.Join(s.Dir, name))

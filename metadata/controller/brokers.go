@@ -213,7 +213,6 @@ func (c *Controller) heartbeatResult(r request.Heartbeat, caughtUp bool) (reques
 		Fenced:         b.Fenced,
 		ShouldShutDown: done,
 		Session:        c.cfg.Broker.SessionTimeout,
-		Handovers:      true,
 	}, nil
 }
 

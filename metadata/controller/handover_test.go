@@ -128,7 +128,6 @@ func (f *pausingFleet) stop(id cluster.BrokerID) bool {
 	f.play(out)
 	result, err := out.Reply(f.img)
 	require.NoError(f.t, err)
-	require.True(f.t, result.(request.HeartbeatResult).Handovers)
 	return result.(request.HeartbeatResult).ShouldShutDown
 }
 

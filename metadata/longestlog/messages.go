@@ -7,8 +7,6 @@ import (
 )
 
 const (
-	// Feature is registered by a broker that answers a Query. It has no levels, and is never finalised.
-	Feature = "strandline.longest.log"
 	// WaitMax is the longest time by which a comparison of logs delays an election.
 	WaitMax = 5 * time.Second
 	// EpochsMax is how many of its latest leader epochs a Log lists.

@@ -51,7 +51,7 @@
 //     once it meets one that knows, and its logs count as diverged. A controller that has missed a forced quorum stops
 //     no node that knows of it (given_up.go).
 //   - D12 A node of a release before the previous one gets no Raft stream, and may not join. A starting node that
-//     meets one stops before it starts Raft. Start returns only at image.BaseLevel or above (releases.go).
+//     meets one stops before it starts Raft. See releases.go.
 //
 // # Joining
 //

@@ -208,9 +208,6 @@ func (n *Node) joinAndCatchUp(ctx context.Context) error {
 		if err := n.finishRejoin(ctx); err != nil {
 			return err
 		}
-		if err := n.requestBaseLevel(ctx); err != nil {
-			return err
-		}
 		return n.announceToController(ctx, stageCaughtUp, n.probeAndCheckIdentity)
 	})
 }

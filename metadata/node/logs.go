@@ -18,8 +18,7 @@ type answeredLogQuery struct {
 	answers []longestlog.Answer
 }
 
-// AnswerLogQueries makes this node describe its logs to any controller. Call it before the broker registers
-// longestlog.Feature.
+// AnswerLogQueries makes this node describe its logs to any controller. Call it before the broker registers.
 func (n *Node) AnswerLogQueries(describe DescribeLogsFunc) {
 	n.describeLogs.Store(&describe)
 	peer.Handle(n.cfg.Mesh, methodDescribeLogs, peer.InterBroker|peer.Controller,

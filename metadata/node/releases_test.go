@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	oldVersion = "0.14.0-dev+afd6530b"
-	newVersion = "0.16.0"
-	remedy     = "upgrade every node to 0.15 first, or stop all nodes and start each with " + newVersion
+	oldVersion = "0.15.0-dev+9071d784"
+	newVersion = "0.17.0"
+	remedy     = "upgrade every node to 0.16 first, or stop all nodes and start each with " + newVersion
 )
 
 // running sets the version with which the machines start next.
@@ -63,7 +63,7 @@ func TestTheControllerRefusesAnOldRelease(t *testing.T) {
 		c.stop()
 		running(oldVersion, c)
 		refused[*node.ConfigError](c, "node 3 runs version "+oldVersion)
-		running("0.15.0-dev+9071d784", c)
+		running("0.16.0-dev+0b3b13a9", c)
 		f.up(c)
 	})
 }

@@ -43,7 +43,7 @@ type BeginImport struct {
 }
 
 // WholeLogs holds the replicas of compacted, tiered partitions that were in sync, and have then said that their own
-// logs have all that the tier has. Brokers of release 0.15 never say so.
+// logs have all that the tier has.
 type WholeLogs map[Replica]bool
 
 // Lacking returns the first of a partition's replicas that is out of sync or has no whole log. Only if there is none may

@@ -7,7 +7,7 @@ import (
 	"strandline/metadata/request"
 )
 
-// wholeLogsCall asks a broker which of its replicas can replace their tier. Release 0.15 does not serve it.
+// wholeLogsCall asks a broker which of its replicas can replace their tier.
 var wholeLogsCall = brokerCall[map[int32]bool]{"tier.whole_logs", (*Reporter).localWholeLogs}
 
 func (r *Reporter) localWholeLogs(topic cluster.TopicID) map[int32]bool {

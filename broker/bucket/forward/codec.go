@@ -54,7 +54,7 @@ func (p *forwardedProduce) appendTo(b []byte, sized func(*Batch, int)) []byte {
 		sized(batch, len(b)-at)
 		at = len(b)
 	}
-	if p.TrustSequences { // a last field, which release 0.15 neither reads nor sends
+	if p.TrustSequences { // a last field, which is absent if it is false
 		b = varint.Bool(b, true)
 	}
 	return b

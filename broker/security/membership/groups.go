@@ -53,9 +53,6 @@ func (g *Groups) set() map[Name]struct{} {
 	return g.names
 }
 
-// Len returns the number of groups.
-func (g *Groups) Len() int { return len(g.set()) }
-
 // Has reports whether the set has exactly this name.
 func (g *Groups) Has(name Name) bool {
 	_, ok := g.set()[name]
