@@ -74,7 +74,9 @@ var faultRemedies = map[finding.Code]string{
 	objstore.CodeThrottled:   "Raise the store's limit of requests, or reduce its other load. The brokers try again by themselves.",
 	objstore.CodeUnavailable: unreachableRemedy,
 	objstore.CodeStalled:     unreachableRemedy,
-	objstore.CodeFull:        "Raise the bucket's quota, or grow the folder's volume. Do not delete objects by hand.",
+	objstore.CodeFull: "Raise the bucket's quota, or grow the folder's volume. Do not delete objects by hand. " +
+		"Deleted records can stay in the store for the recovery window. " +
+		"`strandline cluster config set remote.recovery.window.ms=0` frees their space, but then no deletion can be undone.",
 	location.CodeOtherOwner: "If another cluster has taken this one's place, stop this one. " +
 		"If this one replaces a lost cluster, run `strandline tier recover`. " +
 		"Otherwise give it a prefix of its own in remote.store.url.",

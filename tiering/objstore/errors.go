@@ -111,3 +111,7 @@ func Remedy(err error) string {
 	}
 	return ""
 }
+
+// ShorterWindowRemedy ends each remedy of ErrFull. Whoever deletes records to make room must learn why none appears.
+const ShorterWindowRemedy = "; deleted records can stay there for the recovery window: " +
+	"remote.recovery.window.ms=0 frees their space, but then no deletion can be undone"

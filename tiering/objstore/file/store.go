@@ -172,7 +172,7 @@ func (s *Store) wrapError(op objstore.Verb, key string, cause error) error {
 		e.Remedy = "the server's user must own the directory of the store, on a file system that is writable and has hard links"
 	case errors.Is(cause, syscall.ENOSPC), errors.Is(cause, syscall.EDQUOT):
 		e.Class = objstore.ErrFull
-		e.Remedy = "free space on the disk that holds the store"
+		e.Remedy = "free space on the disk that holds the store" + objstore.ShorterWindowRemedy
 	case errors.Is(cause, syscall.ENOTDIR) && !s.rootIsFolder():
 		e.Class = objstore.ErrNoBucket
 		e.Remedy = notAFolderRemedy

@@ -145,7 +145,7 @@ func DiagnoseStatus(status int, accessRemedy string) Diagnosis {
 	case status == http.StatusRequestEntityTooLarge:
 		return Diagnosis{objstore.ErrInvalid, ErrorPageRemedy(status)}
 	case status == http.StatusInsufficientStorage:
-		return Diagnosis{objstore.ErrFull, "free space in the store"}
+		return Diagnosis{objstore.ErrFull, "free space in the store" + objstore.ShorterWindowRemedy}
 	case status == http.StatusRequestTimeout, status >= 500:
 		return Diagnosis{objstore.ErrUnavailable, ""}
 	case status >= 400:
