@@ -24,6 +24,9 @@ type Undo struct {
 	// a topic, unless the whole topic is deleted. Release 0.15 has one window for both, and omits these fields.
 	Compacted         bool   `json:"compacted,omitempty"`
 	CompactedWindowMs *int64 `json:"compactedWindowMs,omitempty"`
+	// AgeWithoutUploadsMs is the age of a topic that has uploaded nothing, and that no window covers at present. A new
+	// limit may then not open its default window; see config.IsFirstLimit.
+	AgeWithoutUploadsMs *int64 `json:"ageWithoutUploadsMs,omitempty"`
 
 	// The fields below are set for a tiered topic, with ?preview=true.
 

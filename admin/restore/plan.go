@@ -207,7 +207,8 @@ func (p *Plan) Refusal() error {
 		return fmt.Errorf("%w: the deleted records are in later uploads; add --until now", ErrNothingToRestore)
 	case p.Bytes == 0:
 		return fmt.Errorf("%w: the store has no records of %s as of %s. "+
-			"It keeps earlier states only for remote.recovery.window.ms, and those of a compacted topic only if that key is set",
+			"It keeps earlier states only for remote.recovery.window.ms. "+
+			"Unless that key is set, it keeps them only from a trim or a lowered retention on, and none of a compacted topic",
 			ErrNothingToRestore, p.Topic, TimeText(p.AsOfMs))
 	case p.missesDeletion:
 		return fmt.Errorf("%w: as of %s, the store has only records that %s still has",

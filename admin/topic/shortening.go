@@ -42,6 +42,8 @@ var pausedUploadsWarning = "Uploads to the object store are paused; " +
 type Shortening struct {
 	// Values has the old and new value of each key in words, and Losses the console's warnings.
 	Values, Losses []string
+	// Kept says how long the object store keeps the discarded records, if it does.
+	Kept string
 }
 
 // PreviewShortening describes what a change of a topic's configs discards. If the broker would refuse such a change,
@@ -63,7 +65,9 @@ func PreviewShortening(ctx context.Context, c *client.Flags, name string, change
 		return s, err
 	default:
 		s = settings.shortening(change)
-		s.Losses = append(s.Losses, settings.compactedWarnings(ctx, c, name, change)...)
+		if undo, discards := settings.PreviewUndo(ctx, c, name, change); discards {
+			s.addUndo(undo)
+		}
 	}
 	if len(s.Losses) == 0 {
 		return s, nil
@@ -222,6 +226,9 @@ func (s *Shortening) Announce(ctx context.Context, c *client.Flags, subject stri
 	}
 	for _, loss := range s.Losses {
 		c.Notef("warning: %s", loss)
+	}
+	if s.Kept != "" {
+		c.Notef("%s", s.Kept)
 	}
 	if !wait || len(s.Losses) == 0 {
 		return nil

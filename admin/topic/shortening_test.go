@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/admin/client"
+	"strandline/admin/report"
 	"strandline/metadata/config"
 )
 
@@ -41,4 +42,26 @@ func TestOnlyAShorteningWaitsAndCanBeCancelled(t *testing.T) {
 		defer cancel()
 		require.ErrorIs(t, s.Announce(ctx, c, "topic t", true), errCancelled)
 	})
+}
+
+func TestAShorteningSaysHowLongTheStoreKeepsItsRecords(t *testing.T) {
+	say := func(terms report.Undo, topic map[string]string) string {
+		var s Shortening
+		s.addUndo(undoOfShortening("t", terms, config.Layers{Topic: topic}))
+		said := &strings.Builder{}
+		require.NoError(t, s.Announce(t.Context(), &client.Flags{Stderr: said}, "topic t", false))
+		return said.String()
+	}
+	hour := map[string]string{"retention.ms": "3600000"}
+	terms := report.Undo{WindowMs: 86_400_000, CompactedWindowMs: new(int64(0))}
+	require.Regexp(t, "keeps what this change drops for 1 day.*topic restore t.*window.ms=0", say(terms, hour))
+	require.Contains(t, say(terms, map[string]string{"cleanup.policy": "compact"}), compactedObstacle)
+
+	terms.AgeWithoutUploadsMs = new(int64(3_600_001))
+	require.Contains(t, say(terms, hour), "for 1 day")
+	terms.AgeWithoutUploadsMs = new(int64(1000))
+	require.Contains(t, say(terms, hour), "cannot be undone, because "+firstLimitObstacle)
+
+	require.Empty(t, say(report.Undo{Obstacle: "remote.recovery.window.ms is 0"}, hour))
+	require.Empty(t, say(report.Undo{}, hour), "another program has no window")
 }

@@ -102,25 +102,40 @@ func (s Settings) PreviewUndo(ctx context.Context, c *client.Flags, name string,
 		return undo, false
 	}
 	_ = c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error { // the zero Undo says "unknown"
-		terms := askUndo(ctx, conn, url.Values{"topic": {name}})
-		// The new policy decides what the store keeps.
-		terms.Compacted = config.EffectiveTopic(after).CleanupPolicy.Compact()
-		undo = undoOfTrim(name, terms)
+		undo = undoOfShortening(name, askUndo(ctx, conn, url.Values{"topic": {name}}), after)
 		return nil
 	})
 	return undo, true
 }
 
-// compactedWarnings warns if a change discards records for good, and leaves the topic compacted. A user who knows the
-// recovery window would expect an undo.
-func (s Settings) compactedWarnings(ctx context.Context, c *client.Flags, name string, change Change) []string {
-	if after, _ := s.layersAfter(change); !config.EffectiveTopic(after).CleanupPolicy.Compact() {
-		return nil
+const firstLimitObstacle = "the topic is new and has uploaded nothing, so its default recovery window stays closed"
+
+// undoOfShortening is for a change that leaves a topic with the layers after.
+func undoOfShortening(name string, terms report.Undo, after config.Layers) Undo {
+	terms.Compacted = config.EffectiveTopic(after).CleanupPolicy.Compact() // the new policy decides what the store keeps
+	undo := undoOfTrim(name, terms)
+	age := terms.AgeWithoutUploadsMs
+	if undo.Possible() && age != nil && config.IsFirstLimit(after, time.Duration(*age)*time.Millisecond) {
+		undo.Obstacle = firstLimitObstacle
 	}
-	if undo, discards := s.PreviewUndo(ctx, c, name, change); discards && undo.Obstacle != "" {
-		return []string{"This cannot be undone, because " + undo.Obstacle + "."}
+	return undo
+}
+
+// ShorterWindowAdvice says how to end the recovery window's wait, and at what price.
+const ShorterWindowAdvice = "`strandline cluster config set " + config.RecoveryWindowKey + "=0` frees the space sooner, " +
+	"but then no deletion in the cluster can be undone"
+
+// addUndo says how long the store keeps what s discards. It warns if the recovery window does not cover that, where a
+// user who knows the window would expect it to.
+func (s *Shortening) addUndo(undo Undo) {
+	switch {
+	case undo.Possible():
+		s.Kept = fmt.Sprintf("the object store keeps what this change drops for %s, and the topic only grows there "+
+			"meanwhile; until then, `strandline %s` can bring the records back. %s",
+			units.Millis(undo.WindowMs), undo.Command, ShorterWindowAdvice)
+	case undo.Obstacle != "" && (undo.Compacted || undo.AgeWithoutUploadsMs != nil):
+		s.Losses = append(s.Losses, "This cannot be undone, because "+undo.Obstacle+".")
 	}
-	return nil
 }
 
 func previewQuery(name string) url.Values { return url.Values{"topic": {name}, "preview": {"true"}} }

@@ -8,6 +8,8 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/metadata/access"
+	"strandline/metadata/image"
+	"strandline/metadata/watch"
 )
 
 // concurrentRecordDeletionsMax limits how many partitions a DeleteRecords request processes in parallel. Their
@@ -35,6 +37,7 @@ func (h *Handler) deleteRecords(
 		if code == codeNone && topic.Internal {
 			code = codeInvalidTopic
 		}
+		openWindow := sync.OnceValue(func() error { return h.openRecoveryWindow(ctx, c, topic) })
 		for j := range asked.Partitions {
 			a, p := &asked.Partitions[j], &t.Partitions[j]
 			p.Partition = a.Partition
@@ -60,7 +63,7 @@ func (h *Handler) deleteRecords(
 			if p.ErrorCode == codeNone {
 				slots <- struct{}{}
 				deletions.Go(func() {
-					p.LowWatermark, p.ErrorCode = h.deleteRecordsBefore(ctx, replica, topic.Name, a)
+					p.LowWatermark, p.ErrorCode = h.deleteRecordsBefore(ctx, replica, topic.Name, a, openWindow)
 					<-slots
 				})
 			}
@@ -78,14 +81,27 @@ func (h *Handler) deleteRecords(
 	return resp
 }
 
+// openRecoveryWindow makes a trim reversible. The trims of Kafka Streams never end and are no mistakes, so they would
+// only fill the store.
+func (h *Handler) openRecoveryWindow(ctx context.Context, c call, topic *image.Topic) error {
+	if isStreamsTrim(topic.Name, string(c.ClientID)) {
+		return nil
+	}
+	return watch.OpenRecoveryWindow(ctx, h.cfg.Cluster, topic)
+}
+
 func (h *Handler) deleteRecordsBefore(
 	ctx context.Context, replica Partition, topic string, asked *kmsg.DeleteRecordsRequestTopicPartition,
+	openWindow func() error,
 ) (int64, int16) {
 	// The only valid negative offset is -1, which means the high watermark.
 	if asked.Offset < int64(cluster.NoOffset) {
 		return int64(cluster.NoOffset), codeOffsetOutOfRange
 	}
-	low, err := replica.DeleteRecords(ctx, cluster.Offset(asked.Offset))
+	low, err := cluster.NoOffset, openWindow()
+	if err == nil {
+		low, err = replica.DeleteRecords(ctx, cluster.Offset(asked.Offset))
+	}
 	code := codeOf(err)
 	if code == codeUnknownServerError {
 		h.cfg.Logger.Error("delete of records failed", "topic", topic, "partition", asked.Partition, "error", err)

@@ -13,6 +13,7 @@
 // # Upgrades
 //
 // TestRollingUpgrade starts from the previous release, goes back, and upgrades again. The tests in
-// upgrade_ways_test.go stop all nodes, keep an old controller, or have a lone broker. For older releases,
+// upgrade_ways_test.go stop all nodes, keep an old controller, or have a lone broker.
+// TestMistakesDuringAnUpgradeCanBeUndone mixes the releases under the default recovery window. For older releases,
 // integration/samples has stored data.
 package cluster

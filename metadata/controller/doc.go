@@ -69,6 +69,8 @@
 //   - N19 A working leader is replaced only after it has paused with its records on the whole ISR and on its successor.
 //     Only a stop, a reassignment or a cancellation insists in the end. The replacement of a failed leader never waits.
 //     A leader also pauses before a follower's stop takes its partition below min ISR.
+//   - N20 A change that lets retention delete more follows the command that opens the topics' default recovery
+//     windows, so no crash or election separates them (recovery_window.go). So does the end of an upgrade from 0.16.
 //
 // Errors: *request.Error with one of that package's sentinels; ErrUnfinished.
 package controller

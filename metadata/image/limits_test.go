@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/internal/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/request"
 )
@@ -30,7 +31,7 @@ func TestTheWindowAndOffsetsOfReleaseElevenAreUnknown(t *testing.T) {
 	require.Equal(t, time.Hour, img.RecoveryWindow(time.Hour))
 }
 
-func TestOnlyAWindowThatIsSetCoversCompactedTopics(t *testing.T) {
+func TestOnlyAWindowThatIsSetCoversCompactedTopicsAndClosedWindows(t *testing.T) {
 	const day, unset = 24 * time.Hour, "-"
 	for name, c := range map[string]struct {
 		store, own, other string
@@ -64,5 +65,11 @@ func TestOnlyAWindowThatIsSetCoversCompactedTopics(t *testing.T) {
 			require.Equal(t, c.plain, img.RecoveryWindowOf(config.CleanupDelete, node), name)
 			require.Equal(t, c.compacted, img.RecoveryWindowOf(config.CleanupCompact|config.CleanupDelete, node), name)
 		}
+		id, now := cluster.TopicID{1}, time.Unix(1e9, 0)
+		require.Equal(t, c.plain, img.PresentRecoveryWindow(id, config.CleanupDelete, own, now), "%s, in an upgrade", name)
+		features[OpeningsFeature] = request.FeatureRange{}
+		img.configs = map[cluster.BrokerID]map[string]string{openingsPseudoBroker: {openingsEpochKey: "0"}}
+		img.meta.ControllerEpoch = 0
+		require.Equal(t, c.compacted, img.PresentRecoveryWindow(id, config.CleanupDelete, own, now), "%s, closed", name)
 	}
 }

@@ -22,6 +22,7 @@ const (
 	skippedOffsetsPseudoBroker  cluster.BrokerID = -35   // the offsets that mirrors have skipped
 	forcedQuorumPseudoBroker    cluster.BrokerID = -36   // the forced quorums
 	closedRecordsPseudoBroker   cluster.BrokerID = -37   // the arrival of another cluster's closed records
+	openingsPseudoBroker        cluster.BrokerID = -38   // when the default recovery windows have opened
 	cutsPseudoBrokerMax         cluster.BrokerID = -1000 // the cuts, in cutsPseudoBrokers ids from here downwards
 )
 

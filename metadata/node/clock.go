@@ -142,7 +142,7 @@ func storesStamp(req request.Request) bool {
 	case request.CreateTopics, request.DeleteTopics, request.RestoreTopics, request.RecoverTopics, request.AttachTopics,
 		request.StartSegment, request.PublishSegment, request.PublishSegments, request.AbandonSegment,
 		request.AdvanceLogStart, request.SwapSegments, request.RecordCleanPoint, request.BeginImport,
-		request.AdoptObjects, request.RestoreSegments, request.ReplaceBackup:
+		request.AdoptObjects, request.RestoreSegments, request.ReplaceBackup, request.NoteTrim:
 		return true
 	}
 	return false

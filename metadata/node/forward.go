@@ -122,7 +122,7 @@ func isIdempotent(req request.Request) bool {
 	case request.ChangeAccess:
 		return req.Seed
 	case nil, request.RegisterBroker, request.Heartbeat, request.AllocateProducerIDs, request.AssignDirs,
-		request.AdvanceLogStart,
+		request.AdvanceLogStart, request.NoteTrim,
 		request.Rebalance, request.RebalanceByLoad, request.Drain, request.DescribeMoves:
 		return true
 	}

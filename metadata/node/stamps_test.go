@@ -13,9 +13,10 @@ import (
 	"strandline/metadata/request"
 )
 
-// exemptFromClockCheck lists the requests that go on while the controller's clock is in doubt.
+// exemptFromClockCheck lists the requests that go on while the controller's clock is in doubt. Some may open a recovery
+// window. That stamp can only be late, which keeps the window open for longer.
 var exemptFromClockCheck = []string{
-	// The cluster must keep its members and leaders. None of these stores a time that expiry reads.
+	// The cluster must keep its members and leaders. None of these stores another time that expiry reads.
 	"AddVoter", "RemoveVoter", "RegisterBroker", "RegisterNode", "UnregisterBroker", "Heartbeat", "AssignDirs",
 	"ChangeISR", "ChangeISRs", "ElectLeaders", "Reassign", "Rebalance", "RebalanceByLoad", "Drain", "DescribeMoves",
 	// Nor do these.

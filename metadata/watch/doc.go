@@ -2,8 +2,8 @@
 // the catalog of remote segments, notifications of changes, and a way to submit
 // requests to the controller.
 //
-// Owns: these interfaces and their result types. metadata/node implements them. May not
-// touch: files, sockets, the controller. Goroutines: none.
+// Owns: these interfaces and their result types, and the request that precedes a trim. metadata/node implements the
+// interfaces. May not touch: files, sockets, the controller. Goroutines: none.
 //
 // # Invariants
 //

@@ -16,6 +16,7 @@ import (
 	"strandline/metadata/catalog"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
+	"strandline/metadata/watch"
 )
 
 // undo says whether a deletion in the query's topic could be undone.
@@ -36,8 +37,21 @@ func (r *Reporter) undo(ctx context.Context, q Query) (undo report.Undo, _ error
 	undo.CompactedWindowMs = new(min(undo.WindowMs, compactedWindow.Milliseconds()))
 	if undo.WindowMs == 0 {
 		undo.Obstacle = cmp.Or(windows.difference(), config.RecoveryWindowKey+" is 0")
+	} else if r.isUncoveredWithoutUploads(q) {
+		undo.AgeWithoutUploadsMs = new(r.Now().UnixMilli() - q.topic.CreatedMs)
 	}
 	return undo, nil
+}
+
+// isUncoveredWithoutUploads reports whether the query's topic has neither a window at present, nor uploads.
+func (r *Reporter) isUncoveredWithoutUploads(q Query) bool {
+	for i := range int32(len(q.topic.Partitions)) {
+		sum, known := r.Meta.Catalog().Summary(cluster.TopicPartition{Topic: q.topic.ID, Partition: i})
+		if known && sum != catalog.NewSummary() {
+			return false
+		}
+	}
+	return q.img.PresentRecoveryWindow(q.topic.ID, config.CleanupDelete, r.Broker, r.Now()) == 0
 }
 
 // undoOrPreview answers report.UndoPath. A preview also says which records depend on an upload that is yet to come.
@@ -72,6 +86,10 @@ func (r *Reporter) prepareTrim(ctx context.Context, q Query) (undo report.Undo, 
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(timeoutMs)*time.Millisecond)
 	defer cancel()
+	// DeleteRecords opens no window for a topic that is named like those of Kafka Streams, but this answer promises one.
+	if err := watch.OpenRecoveryWindow(ctx, r.Meta, q.topic); err != nil {
+		return undo, err
+	}
 	unsaved := r.Parts.Flusher.SaveBeforeTrim(ctx, q.topic, starts)
 	undo, err = r.undo(ctx, q)
 	undo.Unsaved = unsaved

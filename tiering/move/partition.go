@@ -89,7 +89,7 @@ func (p *partitionCopy) finish(ctx context.Context) error {
 	}
 	p.copier.mu.Lock()
 	defer p.copier.mu.Unlock()
-	p.copier.unfinished = fmt.Errorf("%s: %w; a longer remote.recovery.window.ms keeps them",
+	p.copier.unfinished = fmt.Errorf("%s: %w; set a longer remote.recovery.window.ms to keep them",
 		p.from.layout.PartitionPrefix(p.tp), ErrSourceTooBusy)
 	return nil
 }

@@ -121,9 +121,11 @@ func (p *attachPlanner) warnOfBranch() {
 		newFinding("branch-stays-on-disks"),
 		"new records stay on this cluster's disks, and inherited topics have no retention or compaction. No topic can be attached later",
 	)
-	p.warn(newFinding("view-lasts-for-the-window"),
-		"inherited records last only until the source has expired or compacted them, plus its remote.recovery.window.ms. "+
-			"To keep them, attach to a copy that `strandline tier move` has made")
+	p.warn(
+		newFinding("view-lasts-for-the-window"),
+		"inherited records last only until the source has expired or compacted them, plus its remote.recovery.window.ms if it sets that key. "+
+			"To keep them, attach to a copy that `strandline tier move` has made",
+	)
 	if slices.ContainsFunc(p.topics, func(t *foundTopic) bool { return t.Name == cluster.SchemasTopic }) {
 		p.warn(newFinding("schema-ids-may-clash"),
 			"schemas that are registered here may get the ids of the source's later ones")

@@ -64,7 +64,7 @@ func (p *Plan) LossRefusal() string {
 		return putBack + remedy
 	}
 	text := "the store cannot serve every partition as of " + history.TimeText(p.AsOfMs) +
-		", because the source keeps earlier states only for its remote.recovery.window.ms. "
+		", because the " + sourceKeepsText + ". "
 	if p.EarliestUsableMs != 0 {
 		text += "The earliest usable time is " + history.TimeText(p.EarliestUsableMs) +
 			", and it keeps moving while the source runs. "
@@ -105,3 +105,7 @@ func ParseAsOf(text string) (int64, error) {
 	}
 	return at.UnixMilli(), nil
 }
+
+// sourceKeepsText says why a time can be too early.
+const sourceKeepsText = "source keeps earlier states only for its remote.recovery.window.ms, " +
+	"and unless it sets that key, only from a trim or a lowered retention on"

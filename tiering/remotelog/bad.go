@@ -77,7 +77,7 @@ func (b BadObject) Remedy() string {
 			b.Segment.Base, b.Segment.End-1)
 	case b.attached:
 		return fmt.Sprintf(
-			"offsets %d to %d cannot be served. The object is the source's, which keeps what it no longer needs only for its remote.recovery.window.ms. "+
+			"offsets %d to %d cannot be served. The object is the source's, which keeps what it no longer needs at most for its remote.recovery.window.ms. "+
 				"Consumers can seek to offset %d, or attach a new cluster to a later time or to a copy of the store",
 			b.Segment.Base,
 			b.Segment.End-1,

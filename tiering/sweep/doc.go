@@ -36,7 +36,8 @@
 //     the objects that it names. A new leader dates the manifests by the store's
 //     clock alone, so a restart or election neither restarts nor shortens the wait.
 //     A window that changes at run time also applies to the objects that already wait.
-//     A compacted topic has only a window that someone has set, until the topic is deleted.
+//     The default window covers an existing topic only while it is open (controller N20), and never
+//     a compacted one. A window that someone has set covers all.
 //   - W11 A manifest omits a replaced object once it has reached the generation of
 //     the swap. None is written during an import. A compacted manifest that is ahead
 //     of the catalog is never superseded, and no object of its partition is deleted.

@@ -11,6 +11,7 @@ import (
 	"strandline/internal/cluster"
 	"strandline/metadata/command"
 	"strandline/metadata/config"
+	"strandline/metadata/image"
 	"strandline/metadata/request"
 	"strandline/tiering/manifest"
 )
@@ -85,6 +86,40 @@ func TestTheDefaultWindowHoldsNoObjectsOfACompactedTopic(t *testing.T) {
 			require.Len(t, w.keys(manifest.SegmentSuffix), 1, "%s: the topic's deletion can be undone", name)
 		})
 	}
+}
+
+func TestTheDefaultWindowHoldsObjectsOnlyWhileItIsOpen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		metadata := images.New(t)
+		metadata.Apply(image.KnownOpeningsRecords(1)...)
+		w := newWorld(t, 1)
+		w.cfg.RecoveryWindow, w.cfg.WindowIsDefault = config.DefaultRecoveryWindow, true
+		w.cfg.Image = metadata.Image
+		r := w.replicas[0]
+		for range 3 {
+			r.AddSegment(3, 100)
+		}
+		second, third := r.Segments()[1].Base, r.Segments()[2].Base
+		dropBelow := func(start cluster.Offset) {
+			_, err := r.AdvanceLogStart(t.Context(), start)
+			require.NoError(t, err)
+			w.pass(5 * time.Minute)
+		}
+		w.start()
+		w.pass(10 * time.Second)
+		dropBelow(second)
+		require.Len(t, w.keys(manifest.SegmentSuffix), 2, "the window is closed")
+
+		opened := time.Now().Add(-23 * time.Hour)
+		metadata.Apply(metadata.Image().OpenWindowsRecords([]cluster.TopicID{r.TP.Topic}, opened)...)
+		dropBelow(third)
+		w.pass(50 * time.Minute)
+		require.Len(t, w.keys(manifest.SegmentSuffix), 2, "the window is open")
+
+		w.pass(10 * time.Minute)
+		require.Len(t, w.keys(manifest.SegmentSuffix), 1, "the window has closed, within the object's own 24 hours")
+		require.Len(t, w.keys("manifest-"), 1)
+	})
 }
 
 func (w *world) setPolicy(policy config.CleanupPolicy) {

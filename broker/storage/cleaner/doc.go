@@ -37,7 +37,7 @@
 //   - R8 Under the built-in local retention, R3 also removes the oldest segments while more
 //     than SmallSegmentsMax uploaded ones are small. A quiet partition never reaches the
 //     limit in bytes, so its files would otherwise grow with its age.
-//   - R9 With a recovery window, R4 and R7 first only seal the records of a topic that uploads (UploadWait).
+//   - R9 In an open recovery window, R4 and R7 first only seal the records of a topic that uploads (UploadWait).
 //     A later pass removes them once they are uploaded, or once a bounded time has passed. No pass waits.
 //   - R10 Where local.retention.* is set, the leader seals a committed active segment that R3 would remove
 //     once it is uploaded. A pass stops at an earlier segment that awaits its upload, so an outage of the

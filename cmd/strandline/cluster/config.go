@@ -230,7 +230,7 @@ func caveatOf(change kadm.AlterConfig) string {
 	case k.Effect != config.Effective:
 		return k.Name + " has no effect: " + k.Reason
 	case k.Name == config.RecoveryWindowKey && *change.Value != "0":
-		return "the window delays erasure: deleted and replaced records stay in the store for that long, which can multiply the size of compacted topics"
+		return "the window delays erasure: deleted and replaced records stay in the store for that long, which can multiply the size of topics that are compacted or have a short retention"
 	}
 	return ""
 }

@@ -31,6 +31,7 @@ func newTierAttach(c *client.Flags) *cobra.Command {
 			"Without --execute, the command prints a plan and changes nothing.\n\n" +
 			"The topics are read-only, and follow the source's uploads, compaction and retention. With --as-of they\n" +
 			"are frozen at what had been uploaded by then, which must lie within the source's remote.recovery.window.ms.\n" +
+			"Unless the source sets that key, --as-of reaches back only to a trim or a lowered retention.\n" +
 			"Group offsets are copied once, and the schemas follow. Users and ACLs are not copied.\n\n" +
 			"With --writable, a new cluster becomes a branch. Its topics and its registry continue the source's and take\n" +
 			"writes, which stay on its disks. A branch follows nothing, and is attached once.\n\n" +

@@ -20,8 +20,9 @@ import (
 )
 
 const restoreHelp = `Copy the records that a tiered topic had at an earlier time from the object store
-to a new topic. The time must lie within remote.recovery.window.ms. NAME may be a
-topic id, or a topic that was deleted since.
+to a new topic. The time must lie within remote.recovery.window.ms. Unless that key
+is set, the store keeps earlier states only from a trim or a lowered retention on.
+NAME may be a topic id, or a topic that was deleted since.
 
 Without --as-of, the command lists when the log start moved. Without --execute, it
 shows which offsets return and which cannot. Times are written as 2026-12-30T09:00Z,

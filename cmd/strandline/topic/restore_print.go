@@ -53,7 +53,7 @@ func (f *restoreFlags) listDeletions(ctx context.Context, source *restore.Source
 		return output.PrintJSON(deletions)
 	case len(deletions) == 0:
 		fmt.Fprintf(output.Stdout, "the store shows no move of the log start of %s within remote.recovery.window.ms; "+
-			"after a bad write to a compacted topic, give --as-of a time before that write\n", f.request.Topic)
+			"unless that key is set, it keeps none of ordinary retention; after a bad write to a compacted topic, give --as-of a time before that write\n", f.request.Topic)
 		return nil
 	}
 	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
