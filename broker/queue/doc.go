@@ -19,4 +19,5 @@
 //   - U5 A partition's acknowledgements apply all or none.
 //   - U6 A record whose holder leaves is not delivered for leaveBackoffMin, unless the queue is loaded again.
 //   - U7 With late attempts, a release drops a record only if a later offset was accepted.
+//   - U8 A late attempt whose release would not count is not delivered before an untried record that the window allows.
 package queue

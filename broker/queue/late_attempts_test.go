@@ -27,6 +27,7 @@ func newShift(t *testing.T, jobs cluster.Offset) *shift {
 
 // take acquires the next record, which is a batch of its own.
 func (s *shift) take() (cluster.Offset, bool) {
+	s.ReadableEnd = s.logEnd
 	o := s.NextDeliverable()
 	if o == cluster.NoOffset || o >= s.logEnd {
 		return 0, false
@@ -92,7 +93,7 @@ func TestAnOlderRecordsSuccessDoesNotCount(t *testing.T) {
 func TestPoisonIsDroppedByItsTenthAttemptThatCounts(t *testing.T) {
 	s := newShift(t, 2)
 	s.work(below(1))
-	require.Equal(t, 6, s.attempts[0], "the fifth came before any success, and was repeated")
+	require.Equal(t, 5, s.attempts[0], "the fifth has waited for the success that lets it count")
 	s.wait(time.Minute)
 	s.work(below(1))
 	require.EqualValues(t, 5, s.Stored().Runs[0].Deliveries, "each counted attempt needs a further success")
@@ -133,13 +134,13 @@ func TestPoisonTakesAQuarterOfTheWindowAtMost(t *testing.T) {
 func TestAFullWindowLetsOneRecordPassEachMinute(t *testing.T) {
 	s := newShift(t, 200)
 	for minute := range cluster.Offset(4) {
-		s.work(below(103))
-		require.Equal(t, 100+minute, s.Summary().End)
+		s.work(below(104))
+		require.Equal(t, 101+minute, s.Summary().End)
 		require.Zero(t, s.Counts.Accepted)
 		s.wait(time.Minute)
 	}
-	s.work(below(103))
-	require.EqualValues(t, 97, s.Counts.Accepted)
+	s.work(below(104))
+	require.EqualValues(t, 96, s.Counts.Accepted)
 }
 
 func TestASetLimitDropsAWaitingRecordAtItsNextFailure(t *testing.T) {
@@ -149,4 +150,56 @@ func TestASetLimitDropsAWaitingRecordAtItsNextFailure(t *testing.T) {
 	s.wait(time.Minute)
 	s.work(below(1))
 	require.EqualValues(t, 1, s.Summary().Dropped)
+}
+
+// U8. A round of the bad records outlasts the wait between late attempts.
+func TestSlowFailuresStarveNoRecord(t *testing.T) {
+	for name, c := range map[string]struct {
+		bad     cluster.Offset
+		reloads bool
+	}{
+		"a few":                          {bad: 10},
+		"a new leader for each delivery": {bad: 10, reloads: true},
+		"more than the window":           {bad: 103},
+	} {
+		s := newShift(t, c.bad+50)
+		for attempt := 0; s.attempts[s.logEnd-1] == 0; attempt++ {
+			require.Less(t, attempt, 20*int(c.bad), name)
+			o, ok := s.take()
+			require.True(t, ok, name)
+			answer := Accept
+			if o < c.bad {
+				answer = Release
+				s.wait(12 * time.Second)
+			}
+			require.NoError(t, s.Acknowledge("ann", ack(o, o+1, answer), s.now))
+			if c.reloads {
+				s.Queue = New(s.Stored(), s.Settings)
+			}
+		}
+	}
+}
+
+// U8. The batch that a member has read can hold both kinds of records.
+func TestADueLateAttemptYieldsToARecordThatCameMeanwhile(t *testing.T) {
+	s := newShift(t, 1)
+	s.work(below(1))
+	s.wait(time.Minute)
+	require.Zero(t, s.NextDeliverable())
+
+	s.ReadableEnd = 2
+	both := OffsetRange{0, 2}
+	got := s.Acquire(ann, Candidates{OffsetRange: both, Batches: []OffsetRange{both}, MaxRecords: 1, Exact: true}, s.now)
+	require.Equal(t, []Delivery{{OffsetRange{1, 2}, 1}}, got)
+	require.Zero(t, s.NextDeliverable(), "no untried record is left")
+}
+
+func TestASetLimitKeepsTheOrderOfOffsets(t *testing.T) {
+	s := newShift(t, 2)
+	s.Settings.LateAttempts = false
+	for range 5 {
+		o, _ := s.take()
+		require.Zero(t, o)
+		require.NoError(t, s.Acknowledge("ann", ack(o, o+1, Release), s.now))
+	}
 }

@@ -148,6 +148,7 @@ func (lq *leaderQueue) serve(from *caller, c call, answer func(reply)) {
 		r.err = partition.ErrNotLeader
 	default:
 		lq.state.Trim(lq.replica.LogStartOffset())
+		lq.state.ReadableEnd = lq.readableEnd()
 		r.deliveries = lq.state.Acquire(holder, c.offer, now)
 	}
 	lq.notifyAndScheduleSave()
@@ -157,6 +158,14 @@ func (lq *leaderQueue) serve(from *caller, c call, answer func(reply)) {
 	}
 	r.next, r.sequence = lq.next, lq.sequence
 	answer(r)
+}
+
+// readableEnd returns where the records end that the group may read. The caller holds lq.mu.
+func (lq *leaderQueue) readableEnd() cluster.Offset {
+	if lq.state.Settings.ReadCommitted {
+		return lq.replica.LastStableOffset()
+	}
+	return lq.replica.HighWatermark()
 }
 
 // stopCause returns the error for calls that reach a stopped leaderQueue.
@@ -171,6 +180,7 @@ func (lq *leaderQueue) stopCause() error {
 func (lq *leaderQueue) notifyAndScheduleSave() {
 	next := cluster.NoOffset
 	if lq.loaded && lq.coordinatorErr == nil {
+		lq.state.ReadableEnd = lq.readableEnd()
 		next = lq.state.NextDeliverable()
 	}
 	if next != lq.next {
