@@ -45,16 +45,17 @@ const (
 
 func TestWhereTheFoldersGo(t *testing.T) {
 	for name, c := range map[string]struct{ keys, files, metadata, tier string }{
-		"a new node":             {twoDirs, "", "a/metadata", "a/tier"},
-		"log.dir":                {"log.dir=a", "a/lost+found/", "a/metadata", "a/tier"},
-		"a restart":              {twoDirs, inA + links, "a/metadata", "a/tier"},
-		"a new container":        {twoDirs, inB, "b/metadata", "b/tier"},
-		"moved folders":          {twoDirs, inB + links, "b/metadata", "b/tier"},
-		"after a refused start":  {twoDirs, "data/metadata/.lock data/metadata/events/x", "a/metadata", "a/tier"},
-		"the logs are in ./data": {"log.dirs=data remote.store.url=mem:", "", "data/metadata", ""},
-		"a store":                {twoDirs + " remote.store.url=mem:", "", "a/metadata", ""},
-		"a tier from before":     {twoDirs, "data/tier/owner", "a/metadata", "data/tier"},
-		"a link to a tier":       {twoDirs, "t/owner data/tier>t", "a/metadata", "t"},
+		"a new node":              {twoDirs, "", "a/metadata", "a/tier"},
+		"log.dir":                 {"log.dir=a", "a/lost+found/", "a/metadata", "a/tier"},
+		"a restart":               {twoDirs, inA + links, "a/metadata", "a/tier"},
+		"a new container":         {twoDirs, inB, "b/metadata", "b/tier"},
+		"moved folders":           {twoDirs, inB + links, "b/metadata", "b/tier"},
+		"after a refused start":   {twoDirs, "data/metadata/.lock data/metadata/events/x", "a/metadata", "a/tier"},
+		"the logs are in ./data":  {"log.dirs=data remote.store.url=mem:", "", "data/metadata", ""},
+		"a store":                 {twoDirs + " remote.store.url=mem:", "", "a/metadata", ""},
+		"a tier from before":      {twoDirs, "data/tier/owner", "a/metadata", "data/tier"},
+		"an earlier node's links": {"log.dirs=b", links, "b/metadata", "b/tier"},
+		"a link to a tier":        {twoDirs, "t/owner data/tier>t", "a/metadata", "t"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			makeFiles(t, c.files)
@@ -86,6 +87,8 @@ func TestWhichNodesStayAsTheyAre(t *testing.T) {
 		"an existing node":      {twoDirs, "data/metadata/.lock data/metadata/raft", true},
 		"an empty volume":       {twoDirs, "data/metadata/", true},
 		"the user's link":       {twoDirs, "m/raft data/metadata>m", true},
+		"the user's own disk":   {twoDirs, "m/metadata/raft data/metadata>m/metadata b/meta.properties", true},
+		"only new directories":  {"log.dirs=b", "c/meta.properties c/metadata/raft data/metadata>c/metadata", true},
 		"logs without metadata": {twoDirs, "b/meta.properties", false},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -103,10 +106,13 @@ func TestWhichNodesStayAsTheyAre(t *testing.T) {
 
 func TestUnclearLinksAreRefusedUntilTheyAreRemoved(t *testing.T) {
 	for name, c := range map[string]struct{ keys, files, reason string }{
-		"an unmounted disk": {twoDirs, links, "a/metadata held data"},
-		"a lost tier":       {twoDirs, "a/metadata/raft" + links, "a/tier held data"},
-		"a copied disk":     {"log.dirs=b", inA + inB + links, "but log.dirs has b/metadata"},
-		"a copied tier":     {"log.dirs=b", inA + inB + " data/tier>a/tier", "but log.dirs has b/tier"},
+		"an unmounted disk":         {twoDirs, links, "a/metadata held data"},
+		"a disk that has gone":      {"log.dirs=b", "b/meta.properties" + links, "a/metadata held data"},
+		"the user's unmounted disk": {twoDirs, "data/metadata>m data/tier>t", "m held data"},
+		"a tier that has gone":      {"log.dirs=b", "b/metadata/raft" + links, "a/tier held data"},
+		"a lost tier":               {twoDirs, "a/metadata/raft" + links, "a/tier held data"},
+		"a copied disk":             {"log.dirs=b", "a/meta.properties" + inA + inB + links, "but log.dirs has b/metadata"},
+		"a copied tier":             {"log.dirs=b", inA + inB + " data/tier>a/tier", "but log.dirs has b/tier"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			makeFiles(t, c.files)
@@ -127,5 +133,36 @@ func TestTwoFoldersOfMetadataAreRefused(t *testing.T) {
 	_, err := Link(parse(t, twoDirs))
 	require.ErrorContains(t, err, "a and b each have")
 	_, err = Link(parse(t, twoDirs+" metadata.log.dir=b/metadata"))
+	require.NoError(t, err)
+}
+
+func TestARetiredDiskIsRefusedUntilItsFoldersAreMoved(t *testing.T) {
+	const disks = "a/meta.properties b/meta.properties c/meta.properties" + links
+	for name, c := range map[string]struct{ keys, files, metadata, tier string }{
+		"both folders":       {"log.dirs=new,b,c", inA, "b/metadata", "b/tier/owner"},
+		"a forgotten tier":   {"log.dirs=b,c", " c/metadata/raft a/tier/owner", "c/metadata", "c/tier/owner"},
+		"a tier without use": {"log.dirs=b remote.store.url=mem:", inA, "b/metadata", "a/tier/owner"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			makeFiles(t, disks+c.files)
+			_, err := Link(parse(t, c.keys))
+			require.ErrorContains(t, err, "no longer in log.dirs")
+			_, remedy, _ := strings.Cut(err.Error(), "run: mv ")
+			paths := strings.Fields(remedy)
+			for _, folder := range paths[:len(paths)-1] {
+				require.NoError(t, os.Rename(folder, paths[len(paths)-1]+filepath.Base(folder)))
+			}
+			b, err := Link(parse(t, c.keys))
+			require.NoError(t, err)
+			require.Equal(t, c.metadata, b.MetadataLogDir)
+			require.FileExists(t, filepath.Join(metadataLink, "raft"))
+			require.True(t, sameFolder(c.tier, filepath.Join(tierLink, "owner")))
+		})
+	}
+}
+
+func TestALogDirectoryUnderAnotherNameIsNotRetired(t *testing.T) {
+	makeFiles(t, "a/meta.properties b/meta.properties b/metadata/raft a/tier/owner alias>a data/tier>a/tier")
+	_, err := Link(parse(t, "log.dirs=b,alias"))
 	require.NoError(t, err)
 }
