@@ -32,6 +32,8 @@ type FS interface {
 	List(dir string) ([]string, error)
 	// Stat describes a name.
 	Stat(name string) (Info, error)
+	// SetModified sets a file's modification time. It syncs nothing.
+	SetModified(name string, t time.Time) error
 	// MkdirAll makes a folder and its missing parents. It syncs nothing.
 	MkdirAll(dir string) error
 	// SyncDir makes the entries of a folder durable.

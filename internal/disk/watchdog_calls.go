@@ -45,6 +45,11 @@ func (w *Watchdog) Stat(name string) (Info, error) {
 	return w.FS.Stat(name)
 }
 
+func (w *Watchdog) SetModified(name string, t time.Time) error {
+	defer w.dirOf(name).beginCall().end()
+	return w.FS.SetModified(name, t)
+}
+
 func (w *Watchdog) MkdirAll(dir string) error {
 	defer w.dirOf(dir).beginCall().end()
 	return w.FS.MkdirAll(dir)

@@ -73,11 +73,20 @@ func (l *Log) CopyNextBatches(dst *Log, maxBytes int) (int64, error) {
 		if _, err := dst.Append(batches); err != nil {
 			return 0, err
 		}
+		l.copyTimeOfLastWrite(dst)
 	}
 	if slice.Bytes == 0 { // the log ends in an offset gap
 		return 0, ErrSourceChanged
 	}
 	return slice.Bytes, nil
+}
+
+// copyTimeOfLastWrite gives dst's active segment the modification time of its source. It leaves the creation time,
+// because segment.ms could otherwise roll the copy before it is complete.
+func (l *Log) copyTimeOfLastWrite(dst *Log) {
+	s := l.segments.Load()
+	source := s.list[s.indexOf(dst.EndOffset()-1)]
+	dst.active().Backdate(dst.now(), source.Info().Modified)
 }
 
 // readOneSegment reads batches at or after the given offset from a single segment. startsSegment is true if they are

@@ -257,15 +257,20 @@ func (s *Segment) Created() (time.Time, bool) {
 }
 
 // Backdate sets the segment's creation and modification times to those of the segment that it copies, if they are
-// earlier.
+// earlier. The .log file gets the modification time too, because a restart reads it there. Only the writer may call it.
 func (s *Segment) Backdate(created, modified time.Time) {
 	s.mu.Lock()
-	defer s.mu.Unlock()
 	if created.Before(s.mu.created) {
 		s.mu.created = created
 	}
-	if modified.Before(s.mu.modified) {
+	isOlder := modified.Before(s.mu.modified)
+	if isOlder {
 		s.mu.modified = modified
+	}
+	s.mu.Unlock()
+	if isOlder {
+		// Some file systems refuse this. The records then only stay longer, which must not cost the replica.
+		_ = s.location.FS.SetModified(s.logName, modified)
 	}
 }
 

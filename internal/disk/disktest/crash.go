@@ -458,6 +458,17 @@ func (c *Crash) Stat(name string) (disk.Info, error) {
 	return disk.Info{Bytes: int64(len(n.file.now)), Dir: n.dir, Modified: n.modified}, nil
 }
 
+func (c *Crash) SetModified(name string, t time.Time) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	n, err := c.findLocked(name)
+	if err != nil {
+		return pathError("chtimes", name, err)
+	}
+	n.modified = t
+	return nil
+}
+
 func (c *Crash) MkdirAll(dir string) error {
 	c.ops.Add(1)
 	c.mu.Lock()

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"strandline/internal/disk"
 )
@@ -24,6 +25,7 @@ const (
 	OpRemoveAll    OpKind = "remove-all"
 	OpList         OpKind = "list"
 	OpStat         OpKind = "stat"
+	OpSetModified  OpKind = "set-modified"
 	OpMkdirAll     OpKind = "mkdir-all"
 	OpSyncDir      OpKind = "sync-dir"
 	OpLock         OpKind = "lock"
@@ -195,6 +197,13 @@ func (f *Fault) Stat(name string) (disk.Info, error) {
 		return disk.Info{}, err
 	}
 	return f.inner.Stat(name)
+}
+
+func (f *Fault) SetModified(name string, t time.Time) error {
+	if err := f.check(OpSetModified, name); err != nil {
+		return err
+	}
+	return f.inner.SetModified(name, t)
 }
 
 func (f *Fault) MkdirAll(dir string) error {
