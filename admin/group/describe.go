@@ -50,7 +50,8 @@ type Group struct {
 	// UncommittedErr is set if Uncommitted is unknown.
 	UncommittedErr error `json:"-"`
 
-	subscribed []string // the topics that the members of a consumer group name, with repetitions
+	subscribed  []string // the topics that the members of a consumer group name, with repetitions
+	knownReader bool     // the coordinator has said that the group has offsets in Filter.Topic
 }
 
 type Coordinator struct {

@@ -17,7 +17,7 @@ import (
 	"strandline/admin/output"
 )
 
-// ConsoleStepTimeout is how long a page of the console waits for each step of ListWithLag.
+// ConsoleStepTimeout is how long a page of the console waits for each step of ListWithLag and FindReaders.
 const ConsoleStepTimeout = 2 * time.Second
 
 // Lag returns the sum over the partitions with a known lag, if there are any.

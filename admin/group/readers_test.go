@@ -6,8 +6,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"strandline/admin/client"
 	"strandline/admin/output"
+	"strandline/broker/extension"
 )
 
 func TestReadersHaveOnlyTheirLagInTheTopic(t *testing.T) {
@@ -21,6 +26,42 @@ func TestReadersHaveOnlyTheirLagInTheTopic(t *testing.T) {
 	require.Equal(t, []string{"both", "assigned"}, namesOf(readers))
 	require.Equal(t, output.IntOf(3), readers[0].Lag())
 	require.Equal(t, []string{"silent"}, namesOf(unknown))
+}
+
+func TestOnlyIdleReadersAreOmitted(t *testing.T) {
+	table := client.TableWriterGroupID("t")
+	kept, omitted := omitIdle([]Group{
+		{Group: "unchecked", State: "Empty"},
+		{Group: "first", State: "Empty", knownReader: true},
+		{Group: "second", State: "Empty", knownReader: true},
+		{Group: "running", State: "Stable", knownReader: true},
+		{Group: table, State: "Empty", knownReader: true},
+		{Group: "third", State: "Empty", knownReader: true},
+	}, 1, func(g Group) bool { return g.knownReader })
+	require.Equal(t, []string{"unchecked", "first", "running", table}, namesOf(kept))
+	require.Equal(t, 2, omitted)
+}
+
+func TestAnswersOfDifferentBrokersMakeOneList(t *testing.T) {
+	answer := func(broker int32, code int16, groups ...kmsg.ListGroupsResponseGroup) kgo.ResponseShard {
+		return kgo.ResponseShard{
+			Meta: kgo.BrokerMetadata{NodeID: broker},
+			Resp: &kmsg.ListGroupsResponse{ErrorCode: code, Groups: groups},
+		}
+	}
+	marked, moving := kmsg.ListGroupsResponseGroup{Group: "z"}, kmsg.ListGroupsResponseGroup{Group: "moving"}
+	marked.UnknownTags.Set(extension.Tag, []byte{1})
+	groups, err := listedGroups([]kgo.ResponseShard{
+		answer(1, 0, marked, moving),
+		answer(2, kerr.CoordinatorLoadInProgress.Code),
+		{Err: errors.New("no answer")},
+		answer(4, 0, moving, kmsg.ListGroupsResponseGroup{Group: "a"}),
+	}, nil)
+	require.ErrorIs(t, err, kerr.CoordinatorLoadInProgress)
+	require.Equal(t, []string{"a", "moving", "z"}, namesOf(groups))
+	require.EqualValues(t, 4, groups[0].Coordinator.ID)
+	require.False(t, groups[0].knownReader)
+	require.True(t, groups[2].knownReader)
 }
 
 func TestACopyTakesTheChosenCommits(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/admin/client"
+	"strandline/admin/group"
 	"strandline/admin/output"
 )
 
@@ -41,4 +42,14 @@ func TestWhereATrimCuts(t *testing.T) {
 		require.Equal(t, c.want, got, name)
 		require.Contains(t, note, c.note, name)
 	}
+}
+
+func TestATrimSaysWhenItCouldNotAskEveryGroup(t *testing.T) {
+	plan := TrimPlan{Topic: "t", Cuts: []PartitionTrim{{New: 10}}}
+	behind := []group.Group{{Group: "g", Offsets: []group.Offset{{Topic: "t", Committed: output.IntOf(7)}}}}
+	const unread = "group g has not read 3 of these offsets"
+	require.Equal(t, []string{unread}, plan.unconsumedRecordWarnings(behind, nil))
+	require.Equal(t,
+		[]string{unread, "could not ask every group whether it has read these offsets: ACLs may hide groups from you"},
+		plan.unconsumedRecordWarnings(behind, errGroupsMayBeHidden))
 }

@@ -11,11 +11,16 @@ import (
 	"strandline/admin/output"
 )
 
+// idleReadersShown is few, because throw-away groups pile up for as long as their offsets stay.
+const idleReadersShown = 5
+
 // Use says who reads a topic, and when it was last written.
 type Use struct {
 	// Groups has the readers that the user may see. GroupsError says why some of those may be missing.
 	Groups      []Reader `json:"groups"`
 	GroupsError string   `json:"groupsError,omitempty"`
+	// OmittedGroups counts the readers without members that Groups leaves out.
+	OmittedGroups int `json:"-"`
 	// LastWriteMs is the highest timestamp of a record. It is null if there is none, or if LastWriteError is set.
 	LastWriteMs    output.OptionalInt `json:"lastWriteMs"`
 	LastWriteError string             `json:"lastWriteError,omitempty"`
@@ -30,8 +35,13 @@ type Reader struct {
 	LagAtLeast bool `json:"lagAtLeast,omitempty"`
 }
 
-// ReadUse waits only briefly for each broker, because a topic is often described while some are down.
+// ReadUse waits only briefly for each broker, because a topic is often described while some are down. It omits all but
+// a few of the readers without members, unless the output is JSON.
 func ReadUse(ctx context.Context, c *client.Flags, name string) Use {
+	idleMax := idleReadersShown
+	if c.JSON() {
+		idleMax = group.AllIdle
+	}
 	use := Use{Groups: []Reader{}}
 	wait := min(group.ConsoleStepTimeout, c.Timeout/8)
 	err := c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
@@ -42,8 +52,7 @@ func ReadUse(ctx context.Context, c *client.Flags, name string) Use {
 			defer cancel()
 			use.setLastWrite(conn.Admin().ListMaxTimestampOffsets(ctx, name))
 		})
-		groups, err := group.ListWithLag(ctx, conn, wait)
-		use.setGroups(name, groups, err)
+		use.setGroups(group.FindReaders(ctx, conn, wait, name, idleMax))
 		return nil
 	})
 	if err != nil {
@@ -64,14 +73,12 @@ func (u *Use) setLastWrite(newest kadm.ListedOffsets, err error) {
 	})
 }
 
-func (u *Use) setGroups(topic string, groups []group.Group, gap error) {
-	readers, unknown := group.ReadersOf(groups, topic)
-	for _, g := range readers {
+func (u *Use) setGroups(readers group.Readers) {
+	for _, g := range readers.Groups {
 		u.Groups = append(u.Groups, Reader{g.Group, g.State, g.Lag(), g.LeftOut() != "" || g.LagProblem() != ""})
 	}
-	if gap != nil {
-		u.GroupsError = client.ExplainError(gap)
-	} else if len(unknown) > 0 {
-		u.GroupsError = unknown[0].LagProblem()
+	u.OmittedGroups = readers.Omitted
+	if readers.Gap != nil {
+		u.GroupsError = client.ExplainError(readers.Gap)
 	}
 }

@@ -15,6 +15,9 @@ import (
 const (
 	// Tag holds a status path in a DescribeCluster request, and the status response in the answer. In DeleteTopics, it
 	// asks for and names the records that were not uploaded. The election types below use it too.
+	//
+	// In ListGroups, it names a topic. The broker may then leave out groups that have neither offsets nor assignments
+	// there. In the response, it marks the groups that are known to have offsets there.
 	Tag uint32 = 0x534c
 	// ActionBodyTag holds the body of an admin action. Unlike the path, it may hold credentials: only the fields that
 	// the audit log lists by name are logged.

@@ -10,6 +10,8 @@ import (
 type ListFilter struct {
 	States []State
 	Types  []Type
+	// Topic selects nothing. If it is set, each Listing says in Use what its group has to do with that topic.
+	Topic string
 }
 
 // Listing is a group as ListGroups shows it.
@@ -19,6 +21,29 @@ type Listing struct {
 	ProtocolType string
 	State        State
 	Type         Type
+	Use          TopicUse
+}
+
+// TopicUse says what a group has to do with a topic.
+type TopicUse int8
+
+// The uses of a topic, from the least to the most certain.
+const (
+	// NoUse: the group has neither offsets nor assignments in the topic.
+	NoUse TopicUse = iota
+	// PossibleUse: only the group's description and offsets can tell.
+	PossibleUse
+	// HasOffsets: the group has committed offsets or queues in the topic.
+	HasOffsets
+)
+
+// UseByMembers tells from a group's state and subscription whether its members may be assigned a topic. In a rebalance,
+// they can hold partitions to which they no longer subscribe.
+func UseByMembers(state State, subscribed bool) TopicUse {
+	if state == Empty || (state == Stable && !subscribed) {
+		return NoUse
+	}
+	return PossibleUse
 }
 
 // Selects reports whether the filter selects the group.

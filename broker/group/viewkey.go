@@ -123,6 +123,11 @@ func ViewPrefix(kind ViewKind, group string) []byte {
 	return appendPrefix(make([]byte, 0, len(group)+3), kind, group)
 }
 
+// ViewTopicPrefix is the view key prefix of a group's offsets or queues in one topic.
+func ViewTopicPrefix(kind ViewKind, group, topic string) []byte {
+	return appendEscaped(ViewPrefix(kind, group), topic)
+}
+
 func appendPrefix[T stringOrBytes](dst []byte, kind ViewKind, group T) []byte {
 	return appendEscaped(append(dst, byte(kind)), group)
 }

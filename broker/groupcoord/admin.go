@@ -243,7 +243,11 @@ func (g *Groups) listPartition(ctx context.Context, p int32, filter group.ListFi
 		func(s *shard, _ time.Time, tx *coordruntime.Tx, token group.RequestToken) {
 			for _, e := range s.groups {
 				seen[e.id] = true
-				if l := e.group.Listing(); filter.Selects(l) {
+				l := e.group.Listing()
+				if filter.Topic != "" {
+					l.Use = group.UseByMembers(l.State, e.group.Subscribed(filter.Topic))
+				}
+				if filter.Selects(l) {
 					list = append(list, l)
 				}
 			}
@@ -263,7 +267,10 @@ func (g *Groups) listPartition(ctx context.Context, p int32, filter group.ListFi
 				list = append(list, l)
 			}
 		}
-		return nil
+		if filter.Topic == "" {
+			return nil
+		}
+		return addUseByOffsets(ctx, r, g.cfg.Watch.Image(), filter.Topic, list)
 	})
 	if err != nil {
 		return nil, toGroupError(err)

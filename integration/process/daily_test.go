@@ -172,6 +172,15 @@ func TestRangesSearchesAndReaders(t *testing.T) {
 	require.Contains(t, s.line(1, "group reset-offsets copy --from-group absent"), "there is no group absent")
 	s.line(0, "group reset-offsets copy --from-group billing --execute")
 	require.Equal(t, "3", s.does("", "consume", "t", "-f", "%o", "--group", "copy", "--exit-at-end"))
+
+	for i := range 6 {
+		s.line(0, "group reset-offsets job-%d --from-group billing --execute", i)
+	}
+	described = s.line(0, "topic describe t")
+	require.Contains(t, described, "job-2 (Empty, lag 1)")
+	require.NotContains(t, described, "job-3")
+	require.Contains(t, described, "and 3 more without members")
+	require.Contains(t, s.line(0, "topic describe t -o json"), "job-5")
 }
 
 func TestDryRunsOfTopicsChangeNothing(t *testing.T) {

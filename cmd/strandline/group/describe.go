@@ -122,7 +122,7 @@ func (f *groupDescribeFlags) describeNamed(
 // describeAll describes all groups. A group that cannot be described is returned with its ListGroups data and the
 // error.
 func (f *groupDescribeFlags) describeAll(ctx context.Context, _ []string) (groups []ops.Group, groupErrs, err error) {
-	groups, groupErrs = listGroupsWithDetails(ctx, f.Flags, nil, nil,
+	groups, groupErrs = listGroupsWithDetails(ctx, f.Flags, ops.Filter{},
 		func(ctx context.Context, conn *client.Connection, listed []ops.Group) []ops.Group {
 			listed = ops.DescribeListedGroups(ctx, conn, lagStepTimeout(f.Flags), listed)
 			ops.AddRebalances(ctx, conn, lagStepTimeout(f.Flags), listed)

@@ -91,15 +91,16 @@ func (f *groupListFlags) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	filter := ops.Filter{Types: types, States: states, Topic: f.topic}
 	if f.rebalanced {
-		return f.listRebalanced(ctx, types, states)
+		return f.listRebalanced(ctx, filter)
 	}
 	if f.topic != "" { // a misspelt topic would seem to have no readers
 		if _, err := f.FindTopic(ctx, f.topic); err != nil {
 			return err
 		}
 	}
-	groups, failed := listGroupsWithDetails(ctx, f.Flags, types, states,
+	groups, failed := listGroupsWithDetails(ctx, f.Flags, filter,
 		func(ctx context.Context, conn *client.Connection, listed []ops.Group) []ops.Group {
 			_ = ops.AddLag(ctx, conn, lagStepTimeout(f.Flags), listed) // errors are also recorded in each group
 			return listed
@@ -181,12 +182,12 @@ func (f *groupListFlags) print(rows []listedGroup) error {
 func listGroupsWithDetails(
 	ctx context.Context,
 	c *client.Flags,
-	types, states []string,
+	filter ops.Filter,
 	addDetails func(context.Context, *client.Connection, []ops.Group) []ops.Group,
 ) (groups []ops.Group, err error) {
 	var gap error
 	err = c.WithGroupCoordinator(ctx, "", func(ctx context.Context, conn *client.Connection) error {
-		listed, leaderless, err := ops.ListGroups(ctx, conn, types, states)
+		listed, leaderless, err := ops.ListGroups(ctx, conn, filter)
 		// Add details to a full list, or to the first partial list. Skipping later partial lists keeps retries fast.
 		gap = leaderless
 		if err == nil || len(groups) == 0 {

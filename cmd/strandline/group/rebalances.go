@@ -26,8 +26,8 @@ type rebalancedGroup struct {
 }
 
 // listRebalanced prints the groups that have recent rebalances, those with the most first.
-func (f *groupListFlags) listRebalanced(ctx context.Context, types, states []string) error {
-	groups, failed := listGroupsWithDetails(ctx, f.Flags, types, states,
+func (f *groupListFlags) listRebalanced(ctx context.Context, filter ops.Filter) error {
+	groups, failed := listGroupsWithDetails(ctx, f.Flags, filter,
 		func(ctx context.Context, conn *client.Connection, listed []ops.Group) []ops.Group {
 			ops.AddRebalances(ctx, conn, lagStepTimeout(f.Flags), listed)
 			return listed

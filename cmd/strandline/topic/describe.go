@@ -96,6 +96,9 @@ func printUse(out io.Writer, use ops.Use) error {
 		}
 		readers = append(readers, fmt.Sprintf("%s (%s, lag %s)", output.SafeName(g.Group), g.State, lag))
 	}
+	if use.OmittedGroups > 0 {
+		readers = append(readers, fmt.Sprintf("and %d more without members; -o json lists all", use.OmittedGroups))
+	}
 	if use.GroupsError != "" {
 		readers = append(readers, "some may be missing: "+use.GroupsError)
 	} else if len(readers) == 0 {

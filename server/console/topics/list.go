@@ -111,11 +111,12 @@ type trafficAndGroups struct {
 	Groups     groupsByTopic
 }
 
-// readTrafficAndGroupsDuring calls loadPage and, concurrently, reads the topics' traffic and consumer groups.
-func readTrafficAndGroupsDuring(r *http.Request, loadPage func()) (a trafficAndGroups) {
+// readTrafficAndGroupsDuring calls loadPage and, concurrently, reads the topics' traffic, and the consumer groups of
+// one topic, or with "" of all.
+func readTrafficAndGroupsDuring(r *http.Request, name string, loadPage func()) (a trafficAndGroups) {
 	var parts sync.WaitGroup
 	parts.Go(func() { a.traffic, a.TrafficErr = topic.FetchTraffic(r.Context(), visit.Client(r)) })
-	parts.Go(func() { a.Groups = readGroups(r) })
+	parts.Go(func() { a.Groups = readGroups(r, name) })
 	loadPage()
 	parts.Wait()
 	return a
@@ -159,7 +160,7 @@ func serveList(w http.ResponseWriter, r *http.Request) {
 	var parts sync.WaitGroup
 	parts.Go(func() { traits, traitsErr = topic.FetchTraits(r.Context(), visit.Client(r), "") })
 	parts.Go(func() { counts, countsErr = topic.FetchRecordCounts(r.Context(), visit.Client(r)) })
-	a := readTrafficAndGroupsDuring(r, func() { l, err = topic.List(r.Context(), c, true) })
+	a := readTrafficAndGroupsDuring(r, "", func() { l, err = topic.List(r.Context(), c, true) })
 	parts.Wait()
 	if err != nil {
 		page.RenderError(w, r, page.Topics, err)

@@ -120,7 +120,7 @@ func servePartitions(w http.ResponseWriter, r *http.Request, h heading) {
 	brief, cancel := context.WithTimeout(r.Context(), group.ConsoleStepTimeout)
 	defer cancel()
 	facts.Go(func() { v.Schemas, v.SchemasErr = schemas.OfTopic(r.WithContext(brief), h.Name) })
-	a := readTrafficAndGroupsDuring(r, func() { status, v.Err = topic.Status(r.Context(), c, h.Name) })
+	a := readTrafficAndGroupsDuring(r, h.Name, func() { status, v.Err = topic.Status(r.Context(), c, h.Name) })
 	facts.Wait()
 	v.Holds = status.Holds
 	err := v.Err

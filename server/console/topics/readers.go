@@ -3,7 +3,6 @@ package topics
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net/http"
 
 	"strandline/admin/client"
@@ -30,26 +29,29 @@ type groupsByTopic struct {
 	Err     error
 }
 
-func readGroups(r *http.Request) groupsByTopic {
+// readGroups reads the groups of one topic, or with "" of all.
+func readGroups(r *http.Request, topic string) groupsByTopic {
 	var groups []group.Group
 	var gap error
 	c := visit.Client(r)
 	c.Timeout += group.ConsoleStepTimeout // reading the groups has timeouts of its own
 	err := c.WithConn(r.Context(), func(ctx context.Context, conn *client.Connection) error {
-		groups, gap = group.ListWithLag(ctx, conn, group.ConsoleStepTimeout)
+		if topic == "" {
+			groups, gap = group.ListWithLag(ctx, conn, group.ConsoleStepTimeout)
+			return nil
+		}
+		readers := group.FindReaders(ctx, conn, group.ConsoleStepTimeout, topic, group.AllIdle)
+		groups, gap = readers.Groups, readers.Gap
 		return nil
 	})
 	s := indexByTopic(groups)
-	s.Err = cmp.Or(err, gap, s.Err)
+	s.Err = cmp.Or(err, gap, group.UnknownOffsets(groups))
 	return s
 }
 
 func indexByTopic(groups []group.Group) groupsByTopic {
 	s := groupsByTopic{readers: map[string][]*consumingGroup{}}
 	for _, g := range groups {
-		if g.OffsetsErr != nil && s.Err == nil {
-			s.Err = fmt.Errorf("the offsets of group %s are unknown: %w", output.SafeName(g.Group), g.OffsetsErr)
-		}
 		var in *consumingGroup
 		for _, o := range g.Offsets { // sorted by topic
 			if !o.Committed.OK {
