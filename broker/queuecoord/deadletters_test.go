@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -16,7 +17,7 @@ import (
 	"strandline/broker/storage/recordbatch"
 )
 
-// deadLetters returns the records of a topic as "source offset, key, value", with values cut short.
+// deadLetters returns the records of a topic as "source offset, key, value, other headers", with values cut short.
 func (k *kit) deadLetters(of *replica) (all []string) {
 	k.settled()
 	p, err := k.q.readAnyTier(k.Context(), of, readRequest(0, 1<<24, false))
@@ -27,7 +28,12 @@ func (k *kit) deadLetters(of *replica) (all []string) {
 		require.NoError(k, p.readAt(batch, b.at))
 		for r, err := range new(recordbatch.Decoder).Records(batch) {
 			require.NoError(k, err)
-			all = append(all, strings.TrimSpace(fmt.Sprintf("%s %s %.8s", r.Headers[2].Value, r.Key, r.Value)))
+			own, origin := r.Headers[:len(r.Headers)-6], r.Headers[len(r.Headers)-6:]
+			text := fmt.Sprintf("%s %s %.8s", origin[2].Value, r.Key, r.Value)
+			for _, h := range own {
+				text += fmt.Sprintf(" %s=%.8s", h.Key, h.Value)
+			}
+			all = append(all, strings.TrimSpace(text))
 		}
 	}
 	return all
@@ -38,6 +44,34 @@ func (k *kit) rejectAll() {
 	k.fetch(s)
 	require.NoError(k, k.acknowledge(s, 0, k.jobs.HighWatermark()-1, queue.Reject))
 	s.Close()
+}
+
+func TestALetterHasAsMuchOfItsRecordAsFits(t *testing.T) {
+	for copies, want := range map[bool][]string{
+		true:  {"0 k a type=invoice type=paid", "1 k b try=2", "2 k c", "3"},
+		false: {"0", "1", "2", "3"},
+	} {
+		bubble(t, func(k *kit) {
+			dlq, large := k.create("dlq", "max.message.bytes=1000"), strings.Repeat("x", 1000)
+			k.locked(func() { k.settings.DeadLetterCopy = copies })
+			jobs := recordbatch.NewBuilder(recordbatch.Options{})
+			add := func(value string, pairs ...string) {
+				var headers []recordbatch.Header
+				for _, pair := range pairs {
+					name, text, _ := strings.Cut(pair, "=")
+					headers = append(headers, recordbatch.Header{Key: name, Value: []byte(text)})
+				}
+				jobs.Add(time.Now().UnixMilli(), []byte("k"), []byte(value), headers...)
+			}
+			add("a", "type=invoice", "type=paid")
+			add("b", "__dlq.errors.offset=77", "try=2")
+			add("c", "trace="+large)
+			add(large, "type=invoice")
+			require.NoError(k, k.q.appendDeadLetters(k.Context(), k.jobs.TopicPartition(), jobs.Build()))
+			k.rejectAll()
+			k.is(want, k.deadLetters(dlq))
+		})
+	}
 }
 
 func TestARefusedLetterGoesWithoutItsRecord(t *testing.T) {

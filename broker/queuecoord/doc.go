@@ -51,8 +51,8 @@
 // # Corner cases
 //
 //   - A dead letter's partition is its record's partition, modulo the number of partitions.
-//   - A dead letter lacks the key and value if its topic refuses them, as for their size, or if
-//     retention or a trim has deleted the record.
+//   - A dead letter lacks the key, value and headers if its topic refuses them, as for their size, or if
+//     retention or a trim has deleted the record. It lacks only the headers if the rest fits without them.
 //   - In a compacted topic, a dead letter without a key gets the key GROUP:TOPIC:PARTITION:OFFSET.
 //   - If a log loses its last records, the records that reuse those offsets are delivered.
 //   - The queues of an undeleted topic go on where they were.

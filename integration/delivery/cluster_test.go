@@ -316,6 +316,6 @@ func TestDeadLettersNeedTheirTopicsConsent(t *testing.T) {
 		elapse(10 * time.Second)
 		w.is(0, w.offset(-1, "dlq.shut")+w.offset(-1, "orders"))
 		w.setGroup("errors.deadletterqueue.topic.name=dlq.new")
-		w.is([]string{deadLetter("", 0, 1, rejected)}, w.deadLetters("dlq.new", 1))
+		w.is([]string{deadLetter("job 0", 0, 1, rejected)}, w.deadLetters("dlq.new", 1))
 	})
 }

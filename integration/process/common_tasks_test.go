@@ -88,10 +88,9 @@ func TestReplayingDeadLetters(t *testing.T) {
 	k := newTask(t)
 	k.does("", "topic", "create", "jobs")
 	k.does("", "topic", "create", "dlq.jobs", "--config", "errors.deadletterqueue.group.enable=true")
-	k.does("", "group", "alter", "workers", "--config", "errors.deadletterqueue.topic.name=dlq.jobs",
-		"--config", "errors.deadletterqueue.copy.record.enable=true")
-	k.does(`{"key":"/w==","keyBase64":true,"value":"/gE=","valueBase64":true}`+"\n"+`{"key":"k","value":null}`+"\n",
-		"produce", "jobs", "--input", "json")
+	k.does("", "group", "alter", "workers", "--config", "errors.deadletterqueue.topic.name=dlq.jobs")
+	const job = `{"key":"/w==","keyBase64":true,"value":"/gE=","valueBase64":true,"headers":[{"key":"type","value":"a"}]}`
+	k.does(job+"\n"+`{"key":"k","value":null}`+"\n", "produce", "jobs", "--input", "json")
 	k.does("", "consume", "jobs", "--share", "workers", "--exit-at-end", "--exec", "exit 65")
 	kit.Eventually(t, time.Minute, "both letters are written", func() bool {
 		return strings.Count(k.does("", "consume", "dlq.jobs", "--exit-at-end", "--format", `%o\n`), "\n") == 2
@@ -100,8 +99,8 @@ func TestReplayingDeadLetters(t *testing.T) {
 	steps := kit.Recipe(t, "../../docs/queues.md", "Replaying dead letters", "sh")
 	k.follow(steps)
 	k.follow(steps) // replays nothing twice
-	require.Equal(t, "ff fe01\n",
-		k.does("", "consume", "jobs", "--share", "workers", "--exit-at-end", "--format", `%k{hex} %v{hex}%h{%k}\n`))
+	require.Equal(t, "ff fe01 type\n",
+		k.does("", "consume", "jobs", "--share", "workers", "--exit-at-end", "--format", `%k{hex} %v{hex} %h{%k}\n`))
 }
 
 func TestErasingACustomer(t *testing.T) {

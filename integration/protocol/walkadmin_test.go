@@ -312,17 +312,21 @@ func twoSources(_ *world, resp kmsg.Response) {
 	}
 }
 
-// kafkasGroupKeys is twoSources without the back-off of queues, which Apache Kafka lacks, and with Kafka's default
-// isolation level of queues.
+// kafkasGroupKeys is twoSources without the back-off of queues, which Apache Kafka lacks, and with Kafka's defaults
+// for queues.
 func kafkasGroupKeys(w *world, resp kmsg.Response) {
 	twoSources(w, resp)
 	r := &resp.(*kmsg.DescribeConfigsResponse).Resources[0]
 	r.Configs = slices.DeleteFunc(r.Configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
 		return strings.HasPrefix(c.Name, "share.retry.backoff.")
 	})
+	kafkasDefaults := map[string]string{
+		"share.isolation.level":                     "read_uncommitted",
+		"errors.deadletterqueue.copy.record.enable": "false",
+	}
 	for i, c := range r.Configs {
-		if c.Name == "share.isolation.level" {
-			r.Configs[i].Value = new("read_uncommitted")
+		if value, differs := kafkasDefaults[c.Name]; differs {
+			r.Configs[i].Value = new(value)
 			for j := range c.ConfigSynonyms {
 				c.ConfigSynonyms[j].Value = r.Configs[i].Value
 			}
