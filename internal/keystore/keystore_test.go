@@ -270,3 +270,13 @@ func TestMappingRules(t *testing.T) {
 		require.Error(t, err, bad)
 	}
 }
+
+func TestANodesRenewalMustNotLoseItsSubject(t *testing.T) {
+	ca := issue(t, nil, "ca")
+	load := func(name string) *loadedStores { return open(t, ca, issue(t, ca, name)).current.Load() }
+	named, nameless := load("node"), load("")
+	require.ErrorContains(t, nameless.checkRenewal(named, true, time.Now()), "has no subject")
+	require.NoError(t, nameless.checkRenewal(named, false, time.Now()), "a listener for clients")
+	require.NoError(t, load("").checkRenewal(nameless, true, time.Now()), "the start has accepted that")
+	require.NoError(t, named.checkRenewal(nameless, true, time.Now()))
+}

@@ -166,6 +166,9 @@ func (l *loadedStores) checkRenewal(old *loadedStores, dialsPeers bool, now time
 	}
 	usages := []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
 	if l.server.ClientAuth != tls.NoClientCert {
+		if dialsPeers && l.ownPrincipal() == Nameless && old.ownPrincipal() != Nameless {
+			return errors.New("other nodes would refuse this node: the new certificate has no subject; give it a common name")
+		}
 		usages = append(usages, x509.ExtKeyUsageClientAuth)
 	}
 	for _, usage := range usages {

@@ -13,6 +13,9 @@ import (
 // Anonymous is the principal of a peer without a certificate.
 const Anonymous = "User:ANONYMOUS"
 
+// Nameless is the principal of every certificate without a subject, so it tells no peer from another.
+const Nameless = "User:"
+
 // attributeNames are the attributes that Java's RFC 2253 form writes by name.
 var attributeNames = map[string]string{
 	"2.5.4.3":                    "CN",

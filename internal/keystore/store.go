@@ -108,9 +108,11 @@ func (s *Store) mapPrincipal(cert *x509.Certificate) (string, error) {
 }
 
 // OwnPrincipal returns the principal of this store's certificate, or "" if it has none.
-func (s *Store) OwnPrincipal() string {
-	if m := s.current.Load(); m.pair != nil {
-		if name, ok := mapSubject(m.rules, Subject(m.pair.Leaf)); ok {
+func (s *Store) OwnPrincipal() string { return s.current.Load().ownPrincipal() }
+
+func (l *loadedStores) ownPrincipal() string {
+	if l.pair != nil {
+		if name, ok := mapSubject(l.rules, Subject(l.pair.Leaf)); ok {
 			return "User:" + name
 		}
 	}

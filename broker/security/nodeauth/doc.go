@@ -12,5 +12,6 @@
 //
 // # Errors
 //
-// New fails if a node of a cluster lacks the login that its listeners demand.
+// New fails if a node of a cluster lacks the login that its listeners demand, or if its certificate for
+// other nodes has no subject.
 package nodeauth

@@ -8,6 +8,7 @@ import (
 
 	"strandline/broker/security/audit"
 	"strandline/internal/connlimit"
+	"strandline/internal/keystore"
 	"strandline/internal/peer"
 	"strandline/metadata/config"
 )
@@ -74,7 +75,9 @@ func (a *Auth) guard(listener string) peer.Guard {
 	if b.Authenticates(listener) {
 		own := a.ownPrincipal(listener)
 		g.Admits = func(ctx context.Context, principal string) bool {
-			return slices.Contains(b.Nodes.Principals, principal) || (principal != peer.Anonymous && principal == own(ctx))
+			// Strangers share these two principals with any node that has one.
+			isName := principal != peer.Anonymous && principal != keystore.Nameless
+			return slices.Contains(b.Nodes.Principals, principal) || (isName && principal == own(ctx))
 		}
 	}
 	return g

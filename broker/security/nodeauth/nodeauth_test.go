@@ -75,11 +75,14 @@ func newNode(t *testing.T, settings string) (*node, error) {
 	require.NoError(t, err)
 	n.users.Store(&access.Tables{})
 	n.logins.SetUsers(func() sasl.Users { return sasl.Users{Tables: *n.users.Load()} })
+	keys, err := keystore.OpenSet(b.TLS, slog.New(slog.DiscardHandler), nil)
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = keys.Close(context.Background()) })
 	n.Auth, err = New(Config{
 		Broker: &b,
 		Logins: n.logins,
 		Audit:  audit.New(slog.New(slog.NewTextHandler(n, nil)), prometheus.NewRegistry()),
-		Keys:   func(string) *keystore.Store { return nil },
+		Keys:   keys.ForListener,
 		Image:  func() *image.Image { return nil },
 	})
 	return n, err
