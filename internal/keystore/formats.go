@@ -19,10 +19,8 @@ import (
 
 // storeContents is what a store holds, in any format.
 type storeContents struct {
-	key   crypto.PrivateKey // nil in a trust store
+	key   crypto.PrivateKey // nil in a trust store, unless that is a PKCS12 key store
 	certs []*x509.Certificate
-	// hasKeysChain says that the store is a PKCS12 key store, and that certs has more than the key's own certificate.
-	hasKeysChain bool
 }
 
 const jksMagic = "\xfe\xed\xfe\xed"
@@ -62,7 +60,7 @@ func decodePKCS12(data []byte, password string, withKey bool) (storeContents, er
 	case err != nil:
 		return storeContents{}, fmt.Errorf("a PKCS12 key store must hold one private key and its certificate: %w", err)
 	}
-	return storeContents{key: key, certs: append([]*x509.Certificate{first}, rest...), hasKeysChain: len(rest) > 0}, nil
+	return storeContents{key: key, certs: append([]*x509.Certificate{first}, rest...)}, nil
 }
 
 func decodeJKS(data []byte, s Source, withKey bool) (c storeContents, err error) {
@@ -116,6 +114,18 @@ func latin1(password string) []byte {
 		b = append(b, byte(r))
 	}
 	return b
+}
+
+// hasKeyAndCA reports whether the store has a private key, and a CA besides the key's own certificate.
+func (c storeContents) hasKeyAndCA() bool {
+	if c.key == nil {
+		return false
+	}
+	pair, err := c.keyPair()
+	return slices.ContainsFunc(c.certs, func(cert *x509.Certificate) bool {
+		isOwn := err == nil && cert.Equal(pair.Leaf)
+		return !isOwn && (cert.IsCA || cert.Version < 3) // an older certificate cannot say that it is no CA
+	})
 }
 
 // keyPair finds the private key's certificate and builds its chain of issuers. A key store may list them in any order,

@@ -2,7 +2,6 @@ package keystore
 
 import (
 	"crypto/x509"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -26,35 +25,47 @@ func TestPEMIsReadLikeAConfigurationFile(t *testing.T) {
 	}
 }
 
-func TestAKeyStoreAsTrustStoreAdmitsItsCAsClientsWithAWarning(t *testing.T) {
+func TestAKeyStoreAsTrustStoreNeverAdmitsItsCAsClients(t *testing.T) {
 	ca := issue(t, nil, "ca")
-	own := issue(t, ca, "own")
-	must := func(data []byte, err error) []byte {
+	own, peer := issue(t, ca, "own"), issue(t, ca, "peer")
+	keyStore := func(of *issued, certs ...*x509.Certificate) []byte {
+		data, err := pkcs12.Modern.Encode(of.key, certs[0], certs[1:], "secret")
 		require.NoError(t, err)
 		return data
 	}
-	issuers := []*x509.Certificate{ca.cert}
+	trustStore, err := pkcs12.Modern.EncodeTrustStore([]*x509.Certificate{ca.cert}, "secret")
+	require.NoError(t, err)
+	selfSigned := issue(t, nil, "self")
 	for name, c := range map[string]struct {
-		store         []byte
-		admits, warns bool
+		store           []byte
+		refused, admits bool
 	}{
-		"a key with its chain": {must(pkcs12.Modern.Encode(own.key, own.cert, issuers, "secret")), true, true},
-		"a key alone":          {must(pkcs12.Modern.Encode(own.key, own.cert, nil, "secret")), false, false},
-		"a trust store":        {must(pkcs12.Modern.EncodeTrustStore(issuers, "secret")), true, false},
+		"a key with its chain": {store: keyStore(own, own.cert, ca.cert), refused: true},
+		"the CA first":         {store: keyStore(own, ca.cert, own.cert), refused: true},
+		"a key alone":          {store: keyStore(own, own.cert)},
+		"a self-signed key":    {store: keyStore(selfSigned, selfSigned.cert)},
+		"a key and a peer":     {store: keyStore(own, own.cert, peer.cert)},
+		"a trust store":        {store: trustStore, admits: true},
+		"the exported CA":      {store: []byte(ca.store().Certificates), admits: true},
 	} {
 		file := filepath.Join(t.TempDir(), "store.p12")
 		require.NoError(t, os.WriteFile(file, c.store, 0o600))
-		settings := Settings{
-			KeyStore:   own.store(),
-			TrustStore: Source{Location: file, Password: "secret"},
-			ClientAuth: ClientAuthRequired,
+		settings := Settings{KeyStore: own.store(), TrustStore: Source{Location: file, Password: "secret"}}
+		_, err := Open(settings)
+		require.NoError(t, err, "%s, where no client is asked for a certificate", name)
+		for _, settings.ClientAuth = range []string{ClientAuthRequired, ClientAuthRequested} {
+			server, err := Open(settings)
+			if c.refused {
+				require.ErrorIs(t, err, errAdmitsWholeCA, name)
+				continue
+			}
+			require.NoError(t, err, name)
+			require.NoError(t, os.WriteFile(file, keyStore(own, own.cert, ca.cert), 0o600))
+			_, err = server.Reload()
+			require.ErrorIs(t, err, errAdmitsWholeCA, name)
+			require.NoError(t, os.WriteFile(file, c.store, 0o600))
+			_, _, refusal, _ := meet(t, server, open(t, ca, issue(t, ca, "other")), "host")
+			require.Equal(t, c.admits, refusal == nil, name)
 		}
-		var log strings.Builder
-		set, err := OpenSet(map[string]Settings{"SSL": settings}, slog.New(slog.NewTextHandler(&log, nil)), nil)
-		require.NoError(t, err)
-		_, _, refusal, _ := meet(t, set.ForListener("SSL"), open(t, ca, issue(t, ca, "other")), "host")
-		require.NoError(t, set.Close(t.Context()))
-		require.Equal(t, c.admits, refusal == nil, name)
-		require.Equal(t, c.warns, strings.Contains(log.String(), "admits every client of the CA"), name)
 	}
 }

@@ -16,6 +16,13 @@ import (
 // storeBytesMax bounds what is read of a store's file.
 const storeBytesMax = 16 << 20
 
+// errAdmitsWholeCA refuses a key store as a listener's trust store. Java trusts only the key's own certificate and the
+// entries that are marked as trusted, but the decoder does not tell those from the key's chain.
+var errAdmitsWholeCA = errors.New(
+	"it is a PKCS12 key store, so it would admit every client of the CA in it: " +
+		"give ssl.truststore.location a file with only the certificates to trust. " +
+		"`openssl pkcs12 -in FILE -nokeys -cacerts` prints the CA, and -clcerts the key's own certificate")
+
 // loadedStores is one loaded version of a key store and a trust store. It is immutable.
 type loadedStores struct {
 	settings Settings
@@ -27,8 +34,6 @@ type loadedStores struct {
 	rules    []mappingRule
 	base     *tls.Config
 	server   *tls.Config
-	// trustsKeysChain says that trusted has the issuers in a key's chain, which Java would not trust.
-	trustsKeysChain bool
 }
 
 // readSource returns the bytes of a store, or nil if none is configured.
@@ -83,11 +88,14 @@ func loadStores(settings Settings, old *loadedStores) (*loadedStores, error) {
 		if err == nil && len(c.certs) == 0 {
 			err = errors.New("it holds no certificate")
 		}
+		asksForCertificates := settings.ClientAuth == ClientAuthRequired || settings.ClientAuth == ClientAuthRequested
+		if err == nil && asksForCertificates && c.hasKeyAndCA() {
+			err = errAdmitsWholeCA
+		}
 		if err != nil {
 			return nil, trustErr(err)
 		}
 		m.trusted, m.roots = c.certs, x509.NewCertPool()
-		m.trustsKeysChain = c.hasKeysChain
 		for _, cert := range c.certs {
 			m.roots.AddCert(cert)
 		}

@@ -124,11 +124,6 @@ func (s *Set) reportLoaded(listener string) {
 	if len(m.trusted) > 0 {
 		s.expiry.WithLabelValues(listener, "trust").Set(float64(lastToExpire(m.trusted).NotAfter.Unix()))
 	}
-	if m.trustsKeysChain {
-		const message = "the trust store is a PKCS12 key store, so it admits every client of the CA in its key's chain; Java trusts only the key's own certificate"
-		s.log.Warn(message, "listener", listener, "file", m.settings.TrustStore.Location,
-			"remedy", "give ssl.truststore.location a store with only the certificates to trust")
-	}
 	if m.pair == nil {
 		return
 	}

@@ -30,3 +30,9 @@ func TestSecurityKeysBesidePlaintextListeners(t *testing.T) {
 		require.ErrorContains(t, err, key)
 	}
 }
+
+func TestAClientAsksNobodyForACertificate(t *testing.T) {
+	settings, err := ClientTLS(m("ssl.client.auth", "required"))
+	require.NoError(t, err)
+	require.Equal(t, "none", settings.ClientAuth)
+}

@@ -113,7 +113,11 @@ func (v values) forListener(name string) values {
 }
 
 // ClientTLS reads the ssl.* settings of a Java client. It ignores other keys.
-func ClientTLS(props map[string]string) (keystore.Settings, error) { return readTLS(props) }
+func ClientTLS(props map[string]string) (keystore.Settings, error) {
+	t, err := readTLS(props)
+	t.ClientAuth = keystore.ClientAuthNone // a key of listeners, which clients' files often have too
+	return t, err
+}
 
 func readTLS(v values) (keystore.Settings, error) {
 	t := keystore.Settings{
