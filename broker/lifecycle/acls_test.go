@@ -16,9 +16,7 @@ func afterStarts(t *testing.T, starts ...config.Broker) *image.Image {
 	img := image.Empty()
 	for i, b := range starts {
 		registered := command.BrokerRegistered{ID: 1, Features: map[string]request.FeatureRange{}}
-		if IsClosed(img, &b) {
-			registered.Features[config.ClosedFeature] = request.FeatureRange{}
-		}
+		ClosureOf(img, &b).AddTo(registered.Features)
 		records := []command.Record{registered}
 		if i == 0 {
 			records = []command.Record{command.ControllerStarted{Node: 1}, registered}
@@ -89,5 +87,60 @@ func TestLoginsProtectRecordsThatNoACLNames(t *testing.T) {
 		Listeners:         []config.Endpoint{{Name: "CLIENT"}},
 		SecurityProtocols: map[string]string{"CLIENT": config.SASLSSL},
 	}
-	require.True(t, IsClosed(image.Empty(), &b))
+	require.Equal(t, image.ClosedByAuthorizer, ClosureOf(image.Empty(), &b))
+}
+
+func TestABrokerThatHadLoginsOpensOnlyOnPurpose(t *testing.T) {
+	parse := func(text string) config.Broker {
+		b, _, err := config.ParseBroker(keysOf("node.id=1 " + text))
+		require.NoError(t, err)
+		return b
+	}
+	const (
+		scram      = "sasl.enabled.mechanisms=SCRAM-SHA-512 "
+		sasl       = scram + "listeners=SASL_PLAINTEXT://h:9094"
+		tls        = "listeners=SSL://h:9094 ssl.keystore.location=k ssl.truststore.location=t ssl.client.auth="
+		authorizer = " authorizer.class.name=" + config.StandardAuthorizer
+		remedy     = authorizer + " authorizer.report.only=true super.users=User:ANONYMOUS"
+	)
+	var (
+		local   = parse("")
+		exposed = parse("listeners=PLAINTEXT://h:9092")
+		logins  = parse(sasl)
+		both    = parse(sasl + ",PLAINTEXT://h:9092")
+		closed  = parse(sasl + authorizer)
+		hidden  = parse(scram + "listeners=SASL_PLAINTEXT://localhost:1")
+		leaving = parse(sasl + ",PLAINTEXT://h:9092 node.security.transition=dial")
+	)
+	type starts = []config.Broker
+	for name, c := range map[string]struct {
+		before starts
+		now    config.Broker
+		want   error
+	}{
+		"the same settings":       {starts{logins}, logins, nil},
+		"lost settings":           {starts{logins}, exposed, ErrLoginsLost},
+		"a listener beside them":  {starts{logins}, both, ErrLoginsLost},
+		"an open registry":        {starts{logins}, parse("schema.registry.listeners=http://:8081"), ErrLoginsLost},
+		"plaintext on loopback":   {starts{logins}, parse(sasl + ",PLAINTEXT://localhost:9092"), nil},
+		"certificates instead":    {starts{logins}, parse(tls + "required"), nil},
+		"optional certificates":   {starts{parse(tls + "required")}, parse(tls + "requested"), ErrLoginsLost},
+		"never closed":            {starts{local, exposed, both}, exposed, nil},
+		"on loopback":             {starts{logins}, local, nil},
+		"by way of loopback":      {starts{logins, local}, exposed, ErrLoginsLost},
+		"back from loopback":      {starts{logins, local}, logins, nil},
+		"open after the remedy":   {starts{logins, parse("listeners=PLAINTEXT://h:9092" + remedy)}, exposed, nil},
+		"ACLs that only report":   {starts{parse(sasl + remedy)}, exposed, ErrLoginsLost},
+		"a rolling opening":       {starts{logins}, leaving, nil},
+		"after a rolling opening": {starts{logins, leaving}, exposed, nil},
+		"a forgotten transition":  {starts{parse(sasl + " node.security.transition=dial")}, exposed, ErrLoginsLost},
+
+		"only the authorizer is lost":  {starts{closed}, logins, ErrAuthorizerLost},
+		"the same by way of loopback":  {starts{closed, hidden}, logins, ErrAuthorizerLost},
+		"the same in a transition":     {starts{closed}, leaving, ErrAuthorizerLost},
+		"the authorizer is taken away": {starts{closed, parse(sasl + remedy)}, logins, nil},
+	} {
+		require.ErrorIs(t, CheckACLsEnforced(afterStarts(t, c.before...), &c.now), c.want, name)
+	}
+	require.ErrorContains(t, CheckACLsEnforced(afterStarts(t, logins), &both), "at PLAINTEXT://h:9092.")
 }

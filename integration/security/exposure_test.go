@@ -39,6 +39,13 @@ var onAllAddresses = map[string]string{
 	"advertised.listeners": "PLAINTEXT://127.0.0.1:0",
 }
 
+// withLogins has a listener on loopback for the test's own commands.
+var withLogins = map[string]string{
+	"listeners":               "PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://:0",
+	"advertised.listeners":    "PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0",
+	"sasl.enabled.mechanisms": "SCRAM-SHA-512",
+}
+
 func setAll(s *kit.Server, layers ...map[string]string) *kit.Server {
 	for _, layer := range layers {
 		for key, value := range layer {
@@ -127,6 +134,50 @@ func TestABrokerWithoutACLsCannotLoseItsAuthorizer(t *testing.T) {
 	setAll(s, onAllAddresses).Spawn()
 	require.Equal(t, 2, s.Wait(kit.ClusterTimeout))
 	require.Contains(t, s.Log(), "this broker had an authorizer, but has none now")
+	setAll(s, linesOf(t, s.Log())).MustStart()
+	requirePayroll(t, s)
+}
+
+func TestABrokerCannotLoseItsLogins(t *testing.T) {
+	t.Parallel()
+	store := map[string]string{"remote.store.url": "file://" + t.TempDir()}
+	s := setAll(kit.New(t, t.TempDir(), store), withLogins)
+	s.MustStart()
+	for _, line := range []string{"topic create payroll", "produce payroll", "tier flush"} {
+		commandEnds(t, s, 0, line)
+	}
+	require.Zero(t, s.Stop())
+
+	recovered := setAll(kit.New(t, t.TempDir(), store), onAllAddresses)
+	recovered.MustStart()
+	require.Contains(t, commandEnds(t, recovered, 1, "tier recover --execute"), "records that logins protected")
+	setAll(recovered, withLogins).Restart(false)
+	commandEnds(t, recovered, 0, "tier recover --execute")
+	require.Zero(t, recovered.Stop())
+
+	setAll(recovered, onAllAddresses).Spawn()
+	require.Equal(t, 2, recovered.Wait(kit.ClusterTimeout))
+	require.Contains(t, recovered.Log(), "this broker asked every client for a login")
+	setAll(recovered, linesOf(t, recovered.Log())).MustStart()
+	requirePayroll(t, recovered)
+}
+
+// Release 0.16 reads the mark of a broker with logins as that of an authorizer.
+func TestABrokerWithLoginsGoesBackWithThePrintedLines(t *testing.T) {
+	previous, ok := kit.EarlierBuild(t, kit.PreviousRelease)
+	if !ok {
+		t.Skip("this checkout lacks the previous release")
+	}
+	t.Parallel()
+	s := setAll(kit.New(t, t.TempDir(), nil), withLogins)
+	s.MustStart()
+	commandEnds(t, s, 0, "topic create payroll")
+	commandEnds(t, s, 0, "produce payroll")
+	require.Zero(t, s.Stop())
+
+	s.Build = previous
+	s.Spawn()
+	require.Equal(t, 2, s.Wait(kit.ClusterTimeout))
 	setAll(s, linesOf(t, s.Log())).MustStart()
 	requirePayroll(t, s)
 }

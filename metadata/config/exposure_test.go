@@ -124,3 +124,21 @@ func TestLoginsNeedNodeListenersThatAuthenticate(t *testing.T) {
 		require.NoError(t, err)
 	}
 }
+
+func TestOnlyListenersForClientsDecideWhetherLoginsAreDemanded(t *testing.T) {
+	for protocols, want := range map[[2]string]bool{
+		{SASLSSL, SASLSSL}:     true,
+		{SASLSSL, Plaintext}:   true,
+		{Plaintext, SASLSSL}:   false,
+		{Plaintext, Plaintext}: false,
+	} {
+		for _, host := range []string{"", "localhost"} {
+			b := Broker{
+				Listeners:           []Endpoint{{Name: "CLIENT", Host: host}, {Name: "CONTROLLER"}},
+				ControllerListeners: []string{"CONTROLLER"},
+				SecurityProtocols:   m("CLIENT", protocols[0], "CONTROLLER", protocols[1]),
+			}
+			require.Equal(t, want, b.DemandsLogins(), "%v on %q", protocols, host)
+		}
+	}
+}

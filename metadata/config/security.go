@@ -2,6 +2,8 @@ package config
 
 import (
 	"slices"
+
+	"strandline/internal/keystore"
 )
 
 // Security protocols of a listener.
@@ -20,6 +22,16 @@ func (b *Broker) UsesTLS(listener string) bool {
 // UsesSASL reports whether a listener's protocol is SASL_PLAINTEXT or SASL_SSL.
 func (b *Broker) UsesSASL(listener string) bool {
 	return b.SecurityProtocols[listener] == SASLPlaintext || b.SecurityProtocols[listener] == SASLSSL
+}
+
+// AdmitsAnyClient reports whether a client of a listener can do without a login and without a certificate.
+func (b *Broker) AdmitsAnyClient(listener string) bool {
+	return !b.UsesSASL(listener) && b.TLS[listener].ClientAuth != keystore.ClientAuthRequired
+}
+
+// IsControllerListener reports whether controller.listener.names has a listener.
+func (b *Broker) IsControllerListener(name string) bool {
+	return slices.Contains(b.ControllerListeners, name)
 }
 
 // Secured reports whether any listener has TLS or SASL.

@@ -67,3 +67,22 @@ func TestAClusterIsClosedIfAllItsBrokersAre(t *testing.T) {
 	l.do(ClosingRecords()...)
 	require.True(t, l.img.IsClosed())
 }
+
+func TestAClusterIsAsClosedAsItsLeastClosedBroker(t *testing.T) {
+	for second, want := range map[Closure][2]bool{
+		Open:               {false, false},
+		ClosedByLogins:     {false, true},
+		ClosedByAuthorizer: {true, false},
+	} {
+		l := newLog(t)
+		for _, b := range l.img.Brokers() {
+			l.do(command.BrokerRegistered{ID: b.ID, Features: map[string]request.FeatureRange{config.ClosedFeature: {}}})
+		}
+		features := map[string]request.FeatureRange{}
+		second.AddTo(features)
+		require.Zero(t, features[config.ClosedFeature].Max, "ApiVersions would list it")
+		l.do(command.BrokerRegistered{ID: 2, Features: features})
+		require.Equal(t, second, l.img.ClosureOf(2))
+		require.Equal(t, want, [2]bool{l.img.IsClosed(), l.img.IsClosedByLogins()}, second)
+	}
+}

@@ -47,7 +47,7 @@ func (n *Node) reportFailedStart(ctx context.Context, err error) {
 func stopReason(err error) string {
 	for _, known := range []error{
 		lifecycle.ErrNodeIDTaken, lifecycle.ErrACLsUnenforced, lifecycle.ErrAuthorizerLost,
-		lifecycle.ErrClosedRecordsInherited, node.ErrDiverged, node.ErrDamaged,
+		lifecycle.ErrLoginsLost, lifecycle.ErrClosedRecordsInherited, node.ErrDiverged, node.ErrDamaged,
 	} {
 		if errors.Is(err, known) {
 			return known.Error()

@@ -23,6 +23,7 @@ func SnapshotOf(img *image.Image, b config.Broker) *Snapshot {
 		TopicDefaults:   map[string]string{},
 		Deleted:         map[TopicID]image.DeletedTopic{},
 		Closed:          img.IsClosed(),
+		ClosedByLogins:  img.IsClosedByLogins(),
 		PartlyRecovered: img.IsPartlyRecovered(),
 		Settled:         img.RecoveryExclusions(),
 	}

@@ -26,6 +26,8 @@ type Snapshot struct {
 	Access []byte `json:"access,omitempty"`
 	// Closed says that the records need an authorizer even if Access has no ACL. Release 0.15 leaves it out.
 	Closed bool `json:"closed,omitempty"`
+	// ClosedByLogins says that they need only a login.
+	ClosedByLogins bool `json:"closedByLogins,omitempty"`
 	// UsersLeftOut counts the SCRAM credentials that Access lacks.
 	UsersLeftOut int `json:"usersLeftOut,omitempty"`
 	// UserNames lists the users whose SCRAM credentials Access lacks.

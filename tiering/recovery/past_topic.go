@@ -64,7 +64,7 @@ func ReadPastTopic(ctx context.Context, w manifest.Writer, r history.PastRequest
 		Deleted:    p.deletedAtSource[found.ID],
 		Partitions: make([]history.PastPartition, found.Partitions),
 		ACLs:       saved.acls,
-		Restricted: saved.exists(),
+		Restricted: saved.needsAuthorizer(),
 	}
 	if t.Compacted() && !history.SetsCompact(found.own) {
 		t.Configs[policyKey] = "delete" // an inherited policy never compacts a tiered topic

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/internal/cluster"
 	"strandline/metadata/access"
 	"strandline/metadata/command"
 	"strandline/metadata/config"
@@ -102,5 +103,35 @@ func TestACLsThatAreNewerThanRestoredDisksCount(t *testing.T) {
 		v := restored.survey()
 		v.noteLaterSnapshot(backup.SnapshotOf(later.img, later.broker), r)
 		require.ErrorContains(t, newPlan(v, r, restored.broker, "").obstacleError(), "has ACLs")
+	}
+}
+
+func TestRecordsBehindLoginsNeedLoginsButNoAuthorizer(t *testing.T) {
+	marked := func(w *world, id cluster.BrokerID, c image.Closure) *world {
+		features := map[string]request.FeatureRange{config.ExposedFeature: {}}
+		c.AddTo(features)
+		w.do(command.BrokerRegistered{ID: id, Features: features})
+		return w
+	}
+	lostWith := func(c image.Closure) *world {
+		lost := newWorld(t, "lost", 1, nil)
+		lost.create("a", 1, nil)
+		return marked(lost, 1, c)
+	}
+	withLogins := func() *world { return marked(newWorld(t, "new", 1, nil), 1, image.ClosedByLogins) }
+	for _, r := range []Request{{}, {Names: []string{"a"}}, {Attach: true}} {
+		plan := func(w, lost *world) *planner {
+			if r.Attach {
+				return newAttachPlan(&sourceScan{storeScan: w.survey(lost)}, r, w.broker, objstore.Location{}).planner
+			}
+			return w.plan(r, lost)
+		}
+		alike := plan(withLogins(), lostWith(image.ClosedByLogins))
+		require.NoError(t, alike.obstacleError(), r)
+		require.False(t, alike.closed, "the new cluster would need an authorizer")
+		require.ErrorContains(t, plan(withLogins().exposed(), lostWith(image.ClosedByLogins)).obstacleError(),
+			"logins protected, but broker 2 admits clients without one", r)
+		require.ErrorContains(t, plan(withLogins(), lostWith(image.ClosedByAuthorizer)).obstacleError(),
+			"broker 1 has no authorizer", r)
 	}
 }
