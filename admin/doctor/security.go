@@ -69,7 +69,7 @@ func (n Node) listeners() (all []listener) {
 func onLoopback(address string) bool {
 	_, hostAndPort, _ := strings.Cut(address, "://")
 	host, _, _ := net.SplitHostPort(strings.TrimSuffix(hostAndPort, "/"))
-	return strings.EqualFold(host, "localhost") || net.ParseIP(host).IsLoopback()
+	return config.IsLoopback(host)
 }
 
 // secured is config.Broker.Secured. The console and the registry of such a node ask for a login.

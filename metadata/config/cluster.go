@@ -98,8 +98,6 @@ func (b *Broker) ControllerEndpoint() Endpoint {
 // ControllerAddress is ControllerEndpoint as host:port.
 func (b *Broker) ControllerAddress() string { return b.ControllerEndpoint().Address() }
 
-func isLoopback(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
-
 func parseVoters(b *Broker, v values) error {
 	for _, s := range v.list(votersKey) {
 		id, at, ok := strings.Cut(s, "@")
@@ -167,10 +165,10 @@ func (b *Broker) isSelf(server Endpoint, advertised []Endpoint) bool {
 	}
 	if !isWildcardHost(l.Host) {
 		return l.Host == server.Host ||
-			(isLoopback(l.Host) && isLoopback(server.Host) && (l.Host == "localhost" || server.Host == "localhost"))
+			(IsLoopback(l.Host) && IsLoopback(server.Host) && (l.Host == "localhost" || server.Host == "localhost"))
 	}
 	machine, _ := os.Hostname() // after an error the name is empty, which is harmless
-	return isLoopback(server.Host) || isWildcardHost(server.Host) || server.Host == machine ||
+	return IsLoopback(server.Host) || isWildcardHost(server.Host) || server.Host == machine ||
 		slices.ContainsFunc(advertised, func(e Endpoint) bool { return e.Host == server.Host })
 }
 
@@ -206,11 +204,11 @@ func checkReachableAddresses(b *Broker) error {
 		if isWildcardHost(v.Host) && len(b.Peers()) > 0 {
 			return keyErr(votersKey, "%s: %s is no address to connect to; name the host of node %d", votersKey, v.Host, v.ID)
 		}
-		if v.ID == b.NodeID || isLoopback(v.Host) || v.Host == own.Host {
+		if v.ID == b.NodeID || IsLoopback(v.Host) || v.Host == own.Host {
 			continue
 		}
 		for _, e := range []Endpoint{own, interBroker} {
-			if isLoopback(e.Host) {
+			if IsLoopback(e.Host) {
 				return keyErr("advertised.listeners", "listener %s is advertised as %s, which node %d on %s cannot reach: "+
 					"name this machine's address in listeners, advertised.listeners and %s", e.Name, e.Address(), v.ID,
 					v.Host, votersKey)

@@ -2,7 +2,6 @@ package config
 
 import (
 	"cmp"
-	"net/netip"
 	"net/url"
 	"strings"
 )
@@ -66,7 +65,5 @@ func parseOIDC(c *Console, v values) error {
 
 // IsHTTPSOrLoopback reports whether a request to u stays hidden from the network.
 func IsHTTPSOrLoopback(u *url.URL) bool {
-	ip, _ := netip.ParseAddr(u.Hostname())
-	loopback := u.Hostname() == "localhost" || ip.IsLoopback()
-	return (u.Scheme == "https" && u.Host != "") || (u.Scheme == "http" && loopback)
+	return (u.Scheme == "https" && u.Host != "") || (u.Scheme == "http" && IsLoopback(u.Hostname()))
 }

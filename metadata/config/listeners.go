@@ -55,6 +55,9 @@ func parseEndpoints(key string, list []string) ([]Endpoint, error) {
 	return out, nil
 }
 
+// IsLoopback reports whether only its own machine reaches a host. A name other than localhost may resolve to anything.
+func IsLoopback(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
+
 // isWildcardHost reports whether a host stands for every address of the machine.
 func isWildcardHost(host string) bool {
 	ip := net.ParseIP(host)

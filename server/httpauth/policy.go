@@ -144,7 +144,5 @@ func parseURL(address string) *url.URL {
 }
 
 func onLoopback(address string) bool {
-	host := parseURL(address).Hostname()
-	ip, _ := netip.ParseAddr(host)
-	return host == "localhost" || ip.IsLoopback()
+	return config.IsLoopback(parseURL(address).Hostname())
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"net"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -312,9 +311,7 @@ func (s *clusterSetup) machineKeys(n node) map[string]string {
 	return keys
 }
 
-func (n node) onLoopback() bool {
-	return n.hosts[0] == "localhost" || net.ParseIP(n.hosts[0]).IsLoopback()
-}
+func (n node) onLoopback() bool { return config.IsLoopback(n.hosts[0]) }
 
 func (n node) sharesMachineWith(other node) bool {
 	return n.id != other.id && (n.hosts[0] == other.hosts[0] || (n.onLoopback() && other.onLoopback()))
