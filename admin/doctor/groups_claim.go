@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"slices"
 	"strings"
 
 	"strandline/metadata/config"
@@ -11,16 +10,13 @@ import (
 // broker that lacks a listener's own key, and that broker ignores the Denies of groups.
 func (n Node) groupsClaims() map[string]config.Value {
 	claims := map[string]config.Value{}
-	for _, address := range n.fileList("listeners") {
-		name, _, _ := strings.Cut(strings.ToUpper(address), "://")
-		own := "listener.name." + strings.ToLower(name) + "."
-		forControllers := slices.ContainsFunc(n.fileList("controller.listener.names"), func(other string) bool {
-			return strings.EqualFold(name, other)
-		})
-		takesTokens := strings.HasPrefix(n.protocolOf(name), "SASL_") &&
+	b := n.security()
+	for _, l := range b.Listeners {
+		own := "listener.name." + strings.ToLower(l.Name) + "."
+		takesTokens := b.UsesSASL(l.Name) &&
 			strings.Contains(n.firstInFile("sasl.enabled.mechanisms", own, ""), config.OAuthBearer)
-		if takesTokens && !forControllers {
-			claims[config.OAuthGroupsClaimKey+" of listener "+name] = config.Value{
+		if takesTokens && !b.IsControllerListener(l.Name) {
+			claims[config.OAuthGroupsClaimKey+" of listener "+l.Name] = config.Value{
 				Value:  n.firstInFile(config.OAuthGroupsClaimKey, own+"oauthbearer.", own, ""),
 				Source: config.SourceStatic,
 			}

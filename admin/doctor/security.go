@@ -1,8 +1,7 @@
 package doctor
 
 import (
-	"cmp"
-	"net"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -10,22 +9,6 @@ import (
 	"strandline/internal/finding"
 	"strandline/metadata/config"
 )
-
-// listener is one of a node's Kafka listeners.
-type listener struct {
-	address    string // as in the key listeners
-	protocol   string
-	clientAuth string // ssl.client.auth
-	controller bool
-}
-
-// admitsAnyClient reports whether a client can do without a login and without a certificate.
-func (l listener) admitsAnyClient() bool {
-	return l.protocol == config.Plaintext || (l.protocol == config.SSL && l.clientAuth != "required")
-}
-
-// admitsAnyNode is admitsAnyClient for nodes, which must show a certificate even if it is only requested.
-func (l listener) admitsAnyNode() bool { return l.admitsAnyClient() && l.clientAuth != "requested" }
 
 func (n Node) fileList(key string) (items []string) {
 	for item := range strings.SplitSeq(n.fileValue(key), ",") {
@@ -36,55 +19,16 @@ func (n Node) fileList(key string) (items []string) {
 	return items
 }
 
-// protocolOf returns the security protocol of the listener with that name.
-func (n Node) protocolOf(listenerName string) string {
-	for _, pair := range n.fileList("listener.security.protocol.map") {
-		name, protocol, _ := strings.Cut(strings.ToUpper(pair), ":")
-		if strings.EqualFold(strings.TrimSpace(name), listenerName) {
-			return strings.TrimSpace(protocol)
-		}
-	}
-	return config.Plaintext
+// security reads only the node's file, because changes of its listeners at run time have no effect.
+func (n Node) security() *config.Broker {
+	b, _ := config.ParseListenerSecurity(n.Config.Static) // the node has started with these keys
+	return b
 }
 
-// listeners reads only the node's file, because changes of these keys at run time have no effect.
-func (n Node) listeners() (all []listener) {
-	for _, address := range n.fileList("listeners") {
-		name, _, _ := strings.Cut(strings.ToUpper(address), "://")
-		l := listener{address: address, protocol: n.protocolOf(name)}
-		l.controller = slices.ContainsFunc(n.fileList("controller.listener.names"), func(other string) bool {
-			return strings.EqualFold(name, other)
-		})
-		if l.protocol == config.SSL {
-			own := n.fileValue("listener.name." + strings.ToLower(name) + ".ssl.client.auth")
-			l.clientAuth = strings.ToLower(cmp.Or(own, n.fileValue("ssl.client.auth")))
-		}
-		all = append(all, l)
-	}
-	return all
-}
-
-// onLoopback reports whether only its own machine reaches an address of the form NAME://host:port. A host name other
-// than localhost may resolve to anything.
+// onLoopback reports whether only its own machine reaches an HTTP listener.
 func onLoopback(address string) bool {
-	_, hostAndPort, _ := strings.Cut(address, "://")
-	host, _, _ := net.SplitHostPort(strings.TrimSuffix(hostAndPort, "/"))
-	return config.IsLoopback(host)
-}
-
-// secured is config.Broker.Secured. The console and the registry of such a node ask for a login.
-func (n Node) secured() bool {
-	return slices.ContainsFunc(n.listeners(), func(l listener) bool { return l.protocol != config.Plaintext }) ||
-		slices.ContainsFunc(n.fileList("controller.listener.names"), func(name string) bool {
-			return n.protocolOf(name) != config.Plaintext
-		})
-}
-
-// hasLogins is config.Broker.HasLogins. The admin listener of such a node asks for a login.
-func (n Node) hasLogins() bool {
-	return slices.ContainsFunc(n.listeners(), func(l listener) bool {
-		return !l.admitsAnyNode() && (!l.controller || !n.Broker)
-	})
+	u, err := url.Parse(address)
+	return err == nil && config.IsLoopback(u.Hostname())
 }
 
 // openAdminAddresses returns the admin listeners that other machines can use without a login. openConsoleAddresses and
@@ -95,21 +39,21 @@ func (n Node) openAdminAddresses() []string {
 	hasHTTPS := slices.ContainsFunc(all, func(address string) bool {
 		return strings.HasPrefix(strings.ToLower(address), "https:")
 	})
-	if hasHTTPS || n.fileValue("admin.token") != "" || n.hasLogins() {
+	if hasHTTPS || n.fileValue("admin.token") != "" || n.security().HasLogins() {
 		return nil
 	}
 	return slices.DeleteFunc(all, onLoopback)
 }
 
 func (n Node) openConsoleAddresses() []string {
-	if !n.Broker || n.secured() || !strings.EqualFold(n.fileValue("console.enable"), config.ConsoleOn) {
+	if !n.Broker || n.security().Secured() || !strings.EqualFold(n.fileValue("console.enable"), config.ConsoleOn) {
 		return nil
 	}
 	return n.openAdminAddresses() // their login protects a console that has none of its own
 }
 
 func (n Node) openRegistryAddresses() []string {
-	if !n.Broker || n.secured() {
+	if !n.Broker || n.security().Secured() {
 		return nil
 	}
 	return slices.DeleteFunc(n.fileList("schema.registry.listeners"), onLoopback)
@@ -124,7 +68,9 @@ func isLocal(f *Facts) bool {
 	// The other nodes of a cluster may be stopped, or may not have joined yet.
 	hasPeers := len(n.fileList("controller.quorum.voters")) > 1 ||
 		len(n.fileList("controller.quorum.bootstrap.servers")) > 1
-	reachable := slices.ContainsFunc(n.listeners(), func(l listener) bool { return !onLoopback(l.address) })
+	reachable := slices.ContainsFunc(n.security().Listeners, func(l config.Endpoint) bool {
+		return !config.IsLoopback(l.Host)
+	})
 	return !hasPeers && !reachable && len(n.openConsoleAddresses())+len(n.openRegistryAddresses()) == 0
 }
 
@@ -134,17 +80,19 @@ type exposure struct{ clients, nodes, admin, console, readOnlyConsole, registry,
 func (x exposure) addKafkaListeners(n Node) {
 	transition := n.fileValue("node.security.transition")
 	var reachable, hasLogins bool
-	for _, l := range n.listeners() {
-		if onLoopback(l.address) {
+	b := n.security()
+	for _, l := range b.Listeners {
+		if config.IsLoopback(l.Host) {
 			continue
 		}
 		reachable = true
+		address, forControllers := l.Name+"://"+l.Address(), b.IsControllerListener(l.Name)
 		switch {
-		case l.controller && l.admitsAnyNode():
-			x.nodes.add(l.address, n.ID)
-		case l.controller:
-		case l.admitsAnyClient():
-			x.clients.add(l.address, n.ID)
+		case forControllers && !b.Authenticates(l.Name):
+			x.nodes.add(address, n.ID)
+		case forControllers:
+		case b.AdmitsAnyClient(l.Name):
+			x.clients.add(address, n.ID)
 		default:
 			hasLogins = true
 		}

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"strandline/internal/keystore"
 )
 
 var listenerNameRegexp = regexp.MustCompile(`^[A-Za-z0-9_-]+$`)
@@ -64,7 +66,22 @@ func isWildcardHost(host string) bool {
 	return host == "" || (ip != nil && ip.IsUnspecified())
 }
 
-func parseListeners(b *Broker, v values) error {
+// ParseListenerSecurity reads who may connect to a node's Kafka listeners, for a caller that lacks the node's secrets.
+// The result has only Roles, Listeners, ControllerListeners, SecurityProtocols and the ClientAuth in TLS. With an
+// error it has the part that was read, in which a listener without a protocol admits anybody.
+func ParseListenerSecurity(static map[string]string) (*Broker, error) {
+	v := values(static)
+	b := &Broker{Roles: v.list("process.roles"), TLS: map[string]keystore.Settings{}}
+	err := parseKafkaListeners(b, v)
+	for _, name := range b.listenerNames() {
+		if b.UsesTLS(name) {
+			b.TLS[name] = keystore.Settings{ClientAuth: clientAuthOf(b, v, name)}
+		}
+	}
+	return b, err
+}
+
+func parseKafkaListeners(b *Broker, v values) error {
 	ls, err := parseEndpoints("listeners", v.list("listeners"))
 	if err != nil {
 		return err
@@ -78,7 +95,12 @@ func parseListeners(b *Broker, v values) error {
 			}
 		}
 	}
-	if err := parseSecurityProtocols(b, v); err != nil {
+	return parseSecurityProtocols(b, v)
+}
+
+func parseListeners(b *Broker, v values) error {
+	err := parseKafkaListeners(b, v)
+	if err != nil {
 		return err
 	}
 	if err := parseAdvertisedListeners(b, v); err != nil {

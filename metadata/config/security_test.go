@@ -36,3 +36,20 @@ func TestAClientAsksNobodyForACertificate(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "none", settings.ClientAuth)
 }
+
+func TestListenerSecurityIsReadWithoutSecrets(t *testing.T) {
+	keys := with(openNode, "node.principals", anonymous, "ssl.client.auth", "REQUIRED",
+		"listeners", "client://:9092,USERS://:9094,CONTROLLER://:9093", "sasl.enabled.mechanisms", "SCRAM-SHA-512",
+		"listener.security.protocol.map", "CLIENT:SSL,USERS:SASL_SSL,CONTROLLER:SSL",
+		"listener.name.controller.ssl.client.auth", "requested")
+	whole, _, err := ParseBroker(with(keys, "ssl.keystore.location", "k", "ssl.truststore.location", "t"))
+	require.NoError(t, err)
+	part, err := ParseListenerSecurity(keys)
+	require.NoError(t, err)
+	require.Equal(t, whole.Roles, part.Roles)
+	require.Equal(t, whole.Listeners, part.Listeners)
+	for name, want := range m("CLIENT", "required", "USERS", "none", "CONTROLLER", "requested") {
+		require.Equal(t, want, whole.TLS[name].ClientAuth, name)
+		require.Equal(t, want, part.TLS[name].ClientAuth, name)
+	}
+}

@@ -165,12 +165,19 @@ func readTLS(v values) (keystore.Settings, error) {
 	return t, nil
 }
 
+// clientAuthOf returns a listener's ssl.client.auth. Only an SSL listener reads that key without its prefix.
+func clientAuthOf(b *Broker, v values, listener string) string {
+	value, own := v[listenerKeyPrefix(listener)+"ssl.client.auth"]
+	if !own && b.SecurityProtocols[listener] == SSL {
+		value = v["ssl.client.auth"]
+	}
+	return cmp.Or(strings.ToLower(strings.TrimSpace(value)), keystore.ClientAuthNone)
+}
+
 // listenerTLS reads the settings of one listener.
 func listenerTLS(b *Broker, v values, name string) (keystore.Settings, error) {
 	own := v.forListener(name)
-	if b.SecurityProtocols[name] != SSL {
-		own["ssl.client.auth"] = v[listenerKeyPrefix(name)+"ssl.client.auth"]
-	}
+	own["ssl.client.auth"] = clientAuthOf(b, v, name)
 	t, err := readTLS(own)
 	if err != nil {
 		return t, keyErr("listeners", "listener %s: %v", name, err)
