@@ -25,6 +25,7 @@ type evidence struct {
 	fits       []Hash // the hashes that explain every key so far, in the order of hashes
 	keys       keySet // of the sample
 	whole      bool   // the sample has every record of the topic
+	deep       bool   // a thorough sample has found keys and has no gaps, so no sample would find more
 }
 
 func newEvidence() evidence { return evidence{fits: slices.Clone(hashes), keys: keySet{}} }
@@ -53,7 +54,7 @@ func (e *evidence) decides(key []byte) bool {
 		return false
 	case e.whole && e.fits[0].Name == JavaHash: // as for an empty topic; otherwise a second key could be refused
 		return true
-	case !e.whole && !e.proven() && !e.keys[string(key)]:
+	case !e.whole && !e.deep && !e.proven() && !e.keys[string(key)]:
 		return false
 	}
 	first := e.fits[0].Partition(key, e.partitions)
