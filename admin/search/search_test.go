@@ -37,9 +37,9 @@ func TestTextIsFoundAsItIsStoredAndAsItIsShown(t *testing.T) {
 	} {
 		for want, texts := range map[bool][]string{true: c.found, false: c.missed} {
 			for _, text := range texts {
-				matches, err := NewFilter("value", text, nil)
+				s, err := New("value", []string{text}, nil)
 				require.NoError(t, err)
-				require.Equal(t, want, matches(nil, []byte(c.value), noHeaders), "%s in %s", text, c.value)
+				require.Equal(t, want, s.Matches(nil, []byte(c.value), noHeaders), "%s in %s", text, c.value)
 			}
 		}
 	}
@@ -60,13 +60,26 @@ func TestPlaces(t *testing.T) {
 		"field paid=true": true, "field paid=false": false, "keyfield paid": false,
 	} {
 		place, text, _ := bytes.Cut([]byte(query), []byte(" "))
-		matches, err := NewFilter(string(place), string(text), decode)
+		s, err := New(string(place), []string{string(text)}, decode)
 		require.NoError(t, err)
-		require.Equal(t, want, matches([]byte("\x00k"), []byte("\x00v"), headers), query)
-		require.False(t, matches(nil, nil, noHeaders), query)
+		require.Equal(t, want, s.Matches([]byte("\x00k"), []byte("\x00v"), headers), query)
+		require.False(t, s.Matches(nil, nil, noHeaders), query)
+		require.NoError(t, s.Doubt(), query)
 	}
 	for _, place := range []string{"field", "topic"} {
-		_, err := NewFilter(place, "=", nil)
+		_, err := New(place, []string{"="}, nil)
 		require.Error(t, err)
+	}
+}
+
+func TestAllTextsMustMatch(t *testing.T) {
+	s, err := New("field", []string{"customer=c7", "total>100"}, nil)
+	require.NoError(t, err)
+	for value, want := range map[string]bool{
+		`{"customer":"c7","total":101}`: true,
+		`{"customer":"c7","total":100}`: false,
+		`{"customer":"c8","total":101}`: false,
+	} {
+		require.Equal(t, want, s.Matches(nil, []byte(value), noHeaders), value)
 	}
 }

@@ -133,3 +133,47 @@ func TestErasingACustomer(t *testing.T) {
 	require.Equal(t, "ff01=\n",
 		k.does("", "consume", "users", "--partition", "1", "--last", "1", "--format", `%k{hex}=%v\n`))
 }
+
+func TestErasingACustomerWhoseKeyIsNotText(t *testing.T) {
+	const page, section = "../../docs/erasure.md", "In a compacted topic"
+	registry, _ := withRegistry(t)
+	url := registry.Ready.Schemas
+	registry.does(`"string"`, "schema", "register", "string", "-", "--type", "avro")
+	registry.does(avroRecord("Customer", idField), "schema", "register", "record", "-")
+	k := newTask(t)
+	for _, c := range []struct {
+		topic, input, search string
+		flags                []string
+	}{
+		{
+			"longs", "\x00\x00\x00\x00\x00\x00\x12\x63=secret\n\x00\x00\x00\x00\x00\x00\x12\xff=kept\n",
+			"'00 00 00 00 00 00 12 63'",
+			[]string{"--raw"},
+		},
+		{
+			"strings", "\"4707\"=secret\n\"47070\"=kept\n",
+			"4707 --schema-registry " + url,
+			[]string{"--key-schema", "string", "--schema-registry", url},
+		},
+		{
+			"records", "{\"id\":4707}=secret\n{\"id\":4708}=kept\n",
+			`'{"id":4707}' --schema-registry ` + url,
+			[]string{"--key-schema", "record", "--schema-registry", url},
+		},
+	} {
+		k.does("", "topic", "create", c.topic, "--partitions", "3", "--config", "cleanup.policy=compact")
+		k.does(c.input, append([]string{"produce", c.topic, "--key-separator", "="}, c.flags...)...)
+		k.fails(1, "", []string{"consume", c.topic, "--search", "4707", "--in", "exact", "--exit-at-end"},
+			"binary key '00 00 00 00 ", "--schema-registry")
+
+		steps := strings.NewReplacer("users", c.topic, "user-7", c.search)
+		check := steps.Replace(kit.Recipe(t, page, section, "bash"))
+		require.Contains(t, k.follow(check), "secret")
+		k.follow(steps.Replace(kit.Recipe(t, page, section, "sh")))
+		k.does("", "topic", "alter", c.topic, "--config", "max.compaction.lag.ms=1s")
+		kit.Eventually(t, time.Minute, "the old value is gone", func() bool {
+			return !strings.Contains(k.follow(check), "secret")
+		})
+		require.Equal(t, []string{"=", "=kept"}, k.records(c.topic, "=%v"))
+	}
+}

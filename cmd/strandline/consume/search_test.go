@@ -16,7 +16,7 @@ import (
 
 func searchFor(t *testing.T, text, place string, registry http.HandlerFunc) (*consumeFlags, *strings.Builder) {
 	stderr := new(strings.Builder)
-	f := &consumeFlags{Flags: &client.Flags{Stderr: stderr}, search: text, searchIn: place}
+	f := &consumeFlags{Flags: &client.Flags{Stderr: stderr}, search: []string{text}, searchIn: place}
 	require.NoError(t, f.parseSearch(func(string) bool { return true }))
 	server := httptest.NewServer(registry)
 	t.Cleanup(server.Close)
@@ -61,4 +61,25 @@ func TestASearchSaysWhenItLacksSchemas(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, found, 1)
 	require.Equal(t, 1, strings.Count(stderr.String(), "only the records' bytes"))
+}
+
+func TestASearchSaysWhenItCannotReadKeys(t *testing.T) {
+	down := func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) }
+	integer := &kgo.Record{Partition: 2, Offset: 5, Key: []byte{0, 0, 0, 7}}
+	f, _ := searchFor(t, "7", "exact", down)
+	_, err := f.matches(t.Context(), integer)
+	require.ErrorContains(t, err, "stops at partition 2 offset 5: no schema decodes the binary key '00 00 00 07'")
+
+	f, _ = searchFor(t, "7", "exact", down)
+	_, err = f.matches(t.Context(), &kgo.Record{Key: avroSeven})
+	require.ErrorContains(t, err, "the search stops, because the schema")
+
+	for place, fails := range map[string]bool{"key": true, "": false} {
+		f, stderr := searchFor(t, "7", place, down)
+		found, err := f.keepMatches(t.Context(), []*kgo.Record{integer, integer})
+		require.NoError(t, err)
+		require.Empty(t, found)
+		require.Equal(t, 1, strings.Count(stderr.String(), "binary key"))
+		require.Equal(t, fails, f.finishSearch(t.Context(), nil) != nil)
+	}
 }

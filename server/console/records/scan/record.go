@@ -91,16 +91,16 @@ func (l RecordLimits) copyRecord(v recordbatch.RecordView) Record {
 // Filter reports whether a record belongs in the result. It sees the record untruncated.
 type Filter func(recordbatch.RecordView) bool
 
-// NewSearchFilter returns the filter that search.NewFilter describes.
-func NewSearchFilter(place, text string, decode Decoder) (Filter, error) {
-	matches, err := search.NewFilter(place, text, func(b []byte) []byte {
+// NewSearchFilter returns the filter that search.New describes, and its search, which knows what it may have missed.
+func NewSearchFilter(place, text string, decode Decoder) (Filter, *search.Search, error) {
+	s, err := search.New(place, []string{text}, func(b []byte) []byte {
 		if d := decode(b); d != nil {
 			return d.JSON.Bytes
 		}
 		return nil
 	})
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return func(v recordbatch.RecordView) bool { return matches(v.Key, v.Value, v.Headers()) }, nil
+	return func(v recordbatch.RecordView) bool { return s.Matches(v.Key, v.Value, v.Headers()) }, s, nil
 }

@@ -350,7 +350,7 @@ func TestSearchAndKeep(t *testing.T) {
 
 // filterOf returns a filter for records without schemas.
 func filterOf(t *testing.T, place, text string) Filter {
-	filter, err := NewSearchFilter(place, text, func([]byte) *Decoded { return nil })
+	filter, _, err := NewSearchFilter(place, text, func([]byte) *Decoded { return nil })
 	require.NoError(t, err)
 	return filter
 }
