@@ -161,3 +161,29 @@ func TestRemediesForAnUndoWhoseNameIsInUse(t *testing.T) {
 		require.Equal(t, old, s.records(policy))
 	}
 }
+
+func TestAnUndoGivesTheSavedOffsetsToAGroupThatRanOn(t *testing.T) {
+	t.Parallel()
+	_, store := folderStore(t)
+	store[windowKey] = "3600000"
+	s := startSite(t, 1, store)
+	s.create("t", 2, "remote.storage.enable=true")
+	s.fill("t", 2, 3, "old")
+	s.commit("billing", "t", 0, 2)
+	s.flush("t")
+	id := kit.JSONFields(s.run("topic", "describe", "t", "-o", "json"), "id")[0]
+	s.run("topic", "delete", "t")
+	s.create("t", 2, "remote.storage.enable=true")
+	s.run("topic", "delete", "t")
+
+	advice := s.says("saved offsets of billing, pipe `(.*?)` into `strandline (.*?)`", "tier", "recover", "--topic", id)
+	s.recover("--topic", id, "--execute")
+	s.commit("billing", "t", 0, 1)
+	s.commit("billing", "t", 1, 1)
+	rows, _, _ := kit.Run("sh", "-c", advice[0])
+	_, stderr, code := s.Node(1).CLI(rows, strings.Fields(advice[1])...)
+	require.Zero(t, code, stderr)
+	offsets := s.offsets("billing")
+	require.Regexp(t, "^2 ", offsets["t-0"])
+	require.Regexp(t, "^0 ", offsets["t-1"])
+}

@@ -2,8 +2,13 @@ package recovery
 
 import (
 	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
 
 	"strandline/internal/cluster"
+	"strandline/internal/textfile"
 )
 
 // reportRisksOfUndo says how consumers can skip records of a topic whose deletion is undone. Only a risk for which
@@ -15,8 +20,7 @@ func (p *planner) reportRisksOfUndo(t *foundTopic, groupsReturn bool, pastEnd []
 	if len(pastEnd) > 0 {
 		p.warn(newFinding("groups-have-read-lost-records", t.Name),
 			"these groups have read records of %[1]s that do not return: %[2]s. Stop their consumers before the recovery, "+
-				"or they skip as many new records. If it is too late, stop them now, and reset each partition to its remote end with "+
-				"`strandline group reset-offsets GROUP --topic %[1]s:PARTITION --to OFFSET --execute`",
+				"or they skip as many new records. If it is too late, stop them now, and give them their saved offsets again, as follows",
 			t.Name, listNames(pastEnd))
 	}
 
@@ -44,10 +48,63 @@ func (p *planner) reportRisksOfUndo(t *foundTopic, groupsReturn bool, pastEnd []
 	if p.hadLaterNamesake(t) {
 		namesake = Warning
 	}
+	saved := p.savedOffsetRows(t)
+	remedy := "run"
+	if len(saved) > 0 {
+		remedy = "give each group its saved offsets again, as follows. For any other group, run"
+	}
 	p.report(namesake, newFinding("consumers-need-a-restart", t.Name),
 		"stop the consumers that have read another topic named %[1]s before the recovery, or they commit their position "+
-			"in that topic to this one. If it is too late, stop them now, and run "+
-			"`strandline group reset-offsets GROUP --topic %[1]s --to earliest --execute`", t.Name)
+			"in that topic to this one. If it is too late, stop them now, and %[2]s "+
+			"`strandline group reset-offsets GROUP --topic %[1]s --to earliest --execute`", t.Name, remedy)
+
+	level := namesake
+	if len(pastEnd) > 0 {
+		level = Warning
+	}
+	p.reportSavedOffsets(t, level, saved)
+}
+
+// reportSavedOffsets gives the commands that return groups to their saved offsets. They hold the offsets themselves,
+// because the group's next commit replaces them, and the plan cannot be made again after the recovery.
+func (p *planner) reportSavedOffsets(t *foundTopic, level Level, saved map[string][]string) {
+	for i, id := range slices.Sorted(maps.Keys(saved)) {
+		if i == namesPerWarningMax && level != Detail {
+			p.report(level, newFinding("more-saved-offsets", t.Name),
+				"-o json has the saved offsets of %d more groups in %s", len(saved)-i, t.Name)
+			level = Detail
+		}
+		p.report(
+			level,
+			newFinding("saved-offsets", t.Name),
+			"for the saved offsets of %s, pipe `printf '%%s\\n' %s` into `strandline group reset-offsets %s --from-file - --execute`",
+			textfile.QuoteName(id),
+			strings.Join(saved[id], " "),
+			textfile.ShellQuote(id),
+		)
+	}
+}
+
+// savedOffsetRows returns a row of TOPIC,PARTITION,OFFSET for each of t's partitions, by group. Where a group has no
+// saved offset, the row has the log's start, because its consumers may commit there too.
+func (p *planner) savedOffsetRows(t *foundTopic) map[string][]string {
+	rows := map[string][]string{}
+	for id, commits := range p.offsets {
+		saved := map[int32]cluster.Offset{}
+		for _, c := range commits {
+			if c.TopicID == t.ID {
+				saved[c.Partition] = c.Offset
+			}
+		}
+		if len(saved) == 0 {
+			continue
+		}
+		for partition := range t.Partitions {
+			start := p.partition(cluster.TopicPartition{Topic: t.ID, Partition: partition}).Start
+			rows[id] = append(rows[id], fmt.Sprintf("%s,%d,%d", t.Name, partition, max(saved[partition], start)))
+		}
+	}
+	return rows
 }
 
 // hadLaterNamesake reports whether another topic is known to have had t's name since t was deleted.

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -43,16 +44,33 @@ func TestAnUndoWarnsOnlyOfWhatApplies(t *testing.T) {
 		"only-uploaded-records-return": Detail,
 		"group-offsets-return":         Note,
 		"other-groups-need-a-reset":    Detail,
+		"saved-offsets":                Detail,
 		"consumers-need-a-restart":     Detail,
 	}, levels(plan(savedAt("at the end", "t", 800))))
 
 	p := plan(savedAt("at the end", "t", 800), savedAt("further", "t", 801))
 	require.Equal(t, Warning, levels(p)["groups-have-read-lost-records"])
 	require.Contains(t, p.warning("groups-have-read-lost-records"), ": further. Stop their consumers before the recovery")
+	require.Equal(t, Warning, levels(p)["saved-offsets"])
 
 	namesake := idOf("namesake")
 	w.do(command.TopicCreated{ID: namesake, Name: "t", Partitions: 1, TieredByDefault: true},
 		command.PartitionsAdded{Topic: namesake, Total: 1, Partitions: []command.NewPartition{newPartition(1)}})
 	w.delete("t", false)
 	require.Equal(t, Warning, levels(plan())["consumers-need-a-restart"])
+	require.NotContains(t, plan().warning("consumers-need-a-restart"), "saved offsets")
+
+	p = plan(savedAt("my group", "t", 600))
+	require.Contains(t, p.warning("consumers-need-a-restart"), "its saved offsets again")
+	require.Equal(t, Warning, levels(p)["saved-offsets"])
+	require.Contains(t, p.warning("saved-offsets"),
+		"`printf '%s\\n' t,0,600` into `strandline group reset-offsets 'my group' --from-file - --execute`")
+
+	var many []backup.Group
+	for i := range namesPerWarningMax + 2 {
+		many = append(many, savedAt(fmt.Sprint("g", i), "t", 600))
+	}
+	p = plan(many...)
+	require.Contains(t, p.warning("more-saved-offsets"), "2 more groups")
+	require.Equal(t, Detail, levels(p)["saved-offsets"], "the last are only in JSON")
 }
