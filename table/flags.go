@@ -54,7 +54,6 @@ func (wf *warehouseFlags) addTo(cmd *cobra.Command) {
 	f.StringVar(&wf.namespace, "namespace", warehouse.DefaultNamespace,
 		"`NAME` of the tables' namespace in the catalog, and of their folder in the warehouse")
 	f.StringVar(&wf.name, "table", "", "`NAME` of the table, with exactly one topic (default: the topic's name)")
-	usage.RejectConflictingRepeats(f, "warehouse", "catalog", "namespace", "table")
 }
 
 // checkNames checks --namespace and --table. Both become names of folders.

@@ -101,6 +101,7 @@ func newRootCommand() *cobra.Command {
 	root.SetErr(output.Stderr)
 	root.SetFlagErrorFunc(usage.ExplainFlagError)
 	root.AddCommand(table)
+	usage.MakeFlagsStrict(root)
 	return root
 }
 

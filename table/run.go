@@ -125,7 +125,6 @@ changes nothing.`,
 	f.BoolVar(&r.noMaintenance, "no-maintenance", false,
 		"leave merging, expiry and the deletion of files to the catalog or another engine")
 	f.StringVar(&r.metrics, "metrics", "", "serve Prometheus metrics at this `HOST:PORT`, under /metrics")
-	usage.RejectConflictingRepeats(f, "schema", "drop-before", "placeholder")
 	c.AddRegistryFlag(cmd)
 	return cmd
 }

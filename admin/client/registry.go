@@ -27,7 +27,6 @@ var registryKeyPattern = regexp.MustCompile(
 func (fl *Flags) AddRegistryFlag(cmd *cobra.Command) {
 	cmd.PersistentFlags().StringVar(&fl.registryURL, registryFlag, "",
 		"`URL` of a schema registry (default: schema.registry.url in --command-config, else the cluster's own)")
-	usage.RejectConflictingRepeats(cmd.PersistentFlags(), registryFlag)
 }
 
 // Registry returns a client of the registry that --schema-registry or schema.registry.url

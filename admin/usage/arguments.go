@@ -1,40 +1,15 @@
 package usage
 
 import (
-	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"strandline/admin/output"
 )
-
-// singleValueFlag is a flag that may be repeated only with the same value.
-type singleValueFlag struct {
-	pflag.Value
-	given bool
-}
-
-func (s *singleValueFlag) Set(text string) error {
-	if s.given && text != s.String() {
-		return fmt.Errorf("it is already given as %s", output.ShellQuote(s.String()))
-	}
-	s.given = true
-	return s.Value.Set(text)
-}
-
-// RejectConflictingRepeats makes the flags reject a second, different value. The flag library would let the last value
-// win.
-func RejectConflictingRepeats(flags *pflag.FlagSet, names ...string) {
-	for _, name := range names {
-		f := flags.Lookup(name)
-		f.Value = &singleValueFlag{Value: f.Value}
-	}
-}
 
 // CheckPartition validates --partition. The default of -1 selects no partition.
 func CheckPartition(p int32) error {

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"strandline/admin/output"
 	"strandline/metadata/config"
 )
 
@@ -20,6 +21,9 @@ func FlagError(err error) error {
 		return err
 	}
 	flag := bad.GetFlag()
+	if repeat, ok := errors.AsType[*repeatError](bad.Unwrap()); ok {
+		return fmt.Errorf("--%s %s: %w", flag.Name, output.ShellQuote(bad.GetValue()), repeat)
+	}
 	want := ""
 	switch kind := flag.Value.Type(); kind {
 	case "duration":

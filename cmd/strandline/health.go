@@ -77,7 +77,6 @@ func newHealthCommand() *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&address, "admin", defaultAdmin, "URL of the node's admin listener; overrides "+client.AdminEnv)
 	c.AddCommandConfig(cmd)
-	usage.RejectConflictingRepeats(f, "admin")
 	f.BoolVar(&wait, "wait", false, "keep asking until the node is ready")
 	usage.DurationVar(f, &timeout, "timeout", 30*time.Second, "fail after this long")
 	return cmd

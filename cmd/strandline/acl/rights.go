@@ -81,7 +81,6 @@ func (g *grantFlags) addTo(cmd *cobra.Command) {
 	fl.StringArrayVar(&g.outputs, "output-topic", nil, "a `topic` that --streams or --connect writes; may be repeated")
 	fl.StringArrayVar(&g.storage, "storage-topic", nil, "a config, offset or status `topic` of --connect; give all three")
 	fl.StringArrayVar(&g.connectors, "connector", nil, "the `name` of a connector of --connect; may be repeated")
-	usage.RejectConflictingRepeats(fl, "streams", "connect")
 }
 
 // acls returns the ACLs that the flags describe.

@@ -65,7 +65,6 @@ func newConfigCommand(c *client.Flags) *cobra.Command {
 	unset.Flags().BoolVar(&f.yes, "yes", false, topic.YesFlagHelp)
 	for _, sub := range []*cobra.Command{newConfigList(f), set, unset} {
 		sub.Flags().Int32Var(&f.node, "node", 0, "only the broker with this `ID` (default: the cluster)")
-		usage.RejectConflictingRepeats(sub.Flags(), "node")
 		cmd.AddCommand(sub)
 	}
 	return cmd

@@ -61,7 +61,6 @@ func newGroupList(c *client.Flags) *cobra.Command {
 		"groups of this type only ("+strings.Join(groupTypes, ", ")+"); comma-separated or repeated")
 	cmd.Flags().StringVar(&f.topic, "topic", "",
 		"only groups that have offsets or assignments in this `TOPIC`, with their lag in it")
-	usage.RejectConflictingRepeats(cmd.Flags(), "topic")
 	cmd.Flags().BoolVar(&f.rebalanced, "rebalanced", false,
 		"only groups that rebalanced in the last hour, most often first, with the reason instead of the lag")
 	return cmd
@@ -79,7 +78,9 @@ type listedGroup struct {
 	LagError string             `json:"lagError,omitempty"`
 	// Uncommitted lists the partitions without a committed offset, which TotalLag omits.
 	Uncommitted []ops.UncommittedPartitions `json:"uncommitted,omitempty"`
-	leftOut     string
+	// BeyondEnd counts the partitions in which the group has committed beyond the log's end.
+	BeyondEnd int `json:"partitionsBeyondEnd,omitempty"`
+	leftOut   string
 }
 
 func (f *groupListFlags) run(ctx context.Context) error {
@@ -114,7 +115,8 @@ func (f *groupListFlags) run(ctx context.Context) error {
 	rows := []listedGroup{}
 	for _, g := range groups {
 		rows = append(rows, listedGroup{
-			g.Group, g.Type, g.ProtocolType, g.State, g.Coordinator.ID, g.Lag(), g.LagProblem(), g.Uncommitted, g.LeftOut(),
+			g.Group, g.Type, g.ProtocolType, g.State, g.Coordinator.ID, g.Lag(), g.LagProblem(), g.Uncommitted,
+			g.BeyondEnd(), g.LeftOut(),
 		})
 	}
 	if f.JSON() {
@@ -152,6 +154,9 @@ func (f *groupListFlags) print(rows []listedGroup) error {
 			}
 		} else if g.leftOut != "" && g.TotalLag.OK {
 			lag += "+"
+		}
+		if g.BeyondEnd > 0 {
+			lag += " (beyond the end)"
 		}
 		if g.leftOut != "" {
 			partial = append(partial, g)

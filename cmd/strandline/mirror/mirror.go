@@ -115,7 +115,6 @@ func withSettingFlags(cmd *cobra.Command) *cobra.Command {
 	f.Bool("acls", false, "copy the source's ACLs; MSK's IAM policies are not ACLs")
 	f.String("schemas", "", "copy the schemas of the registry at this `URL`, with their ids")
 	f.String("rate", "", "most `BYTES` a second that each broker copies, such as 50MiB; 0: no limit")
-	usage.RejectConflictingRepeats(f, "source", "source-config", "topics", "exclude", "groups", "schemas")
 	return cmd
 }
 

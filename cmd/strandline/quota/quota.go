@@ -88,7 +88,6 @@ func withQuotaEntityFlags(
 		fl.String(t, "", "the "+t+" with this `name`")
 		fl.Bool("default-"+t, false, "the default for every "+t)
 	}
-	usage.RejectConflictingRepeats(fl, ops.EntityTypes...)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		var entity kadm.ClientQuotaEntity
 		for _, t := range ops.EntityTypes {

@@ -101,7 +101,6 @@ func newRestoreCommand(c *client.Flags) *cobra.Command {
 	fl.StringArrayVar(&f.configs, "config", nil, "setting of the new topic as `KEY=VALUE`; repeatable")
 	fl.StringArrayVar(&f.sets, "set", nil,
 		"store setting as `KEY=VALUE`, such as remote.store.url, .endpoint, .region or .path.style; repeatable")
-	usage.RejectConflictingRepeats(fl, "as-of", "until", "to")
 	return cmd
 }
 
@@ -157,7 +156,7 @@ func (f *restoreFlags) parseSettings() error {
 		}
 		f.request.Configs[key] = value
 	}
-	return nil
+	return usage.CheckConfigsAgree(f.configs)
 }
 
 func (f *restoreFlags) run(ctx context.Context) error {

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"strandline/admin/usage/usagetest"
 )
 
 func TestLeadingZerosAreNotOctal(t *testing.T) {
@@ -19,4 +21,8 @@ func TestLeadingZerosAreNotOctal(t *testing.T) {
 		require.NoError(t, cmd.Flags().Set(c.flag, c.typed))
 		require.Equal(t, c.want, cmd.Flag(c.flag).Value.String())
 	}
+}
+
+func TestARepeatedFlagAddsUpOrIsRefused(t *testing.T) {
+	require.Equal(t, []string{"output", "timeout"}, usagetest.RepeatEveryFlag(t, newRootCommand()))
 }

@@ -1,0 +1,25 @@
+package usage
+
+import (
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/stretchr/testify/require"
+)
+
+func TestOnlyAValueOfTheCommandLineIsFinal(t *testing.T) {
+	cmd := &cobra.Command{}
+	partition := cmd.PersistentFlags().Int32("partition", -1, "")
+	MakeFlagsStrict(cmd)
+	for _, byDefault := range []string{"1", "2"} { // as two keys of a client's file set one flag
+		require.NoError(t, cmd.Flag("partition").Value.Set(byDefault))
+	}
+	require.EqualError(t, FlagError(cmd.ParseFlags([]string{"--partition=010", "--partition=010", "--partition=3"})),
+		"--partition 3: it takes one value, and is already given as 010")
+	require.EqualValues(t, 10, *partition)
+}
+
+func TestAConfigTakesOneValue(t *testing.T) {
+	require.NoError(t, CheckConfigsAgree([]string{"a=1", "b=2", "a=1"}))
+	require.ErrorContains(t, CheckConfigsAgree([]string{"a=1", "b=2", "a=2"}), "already given as 'a=1'")
+}
