@@ -199,7 +199,7 @@ func chooseRecordAgeProbes(groups []Group) (probes []*recordAgeProbe) {
 			if o := &g.Offsets[i]; o.Lag.N > 0 {
 				behind = append(behind, o)
 			} else {
-				o.Unread.AgeMs.OK = o.Lag.OK
+				o.Unread.AgeMs.OK = o.Lag.OK && o.Lag.N == 0 // beyond the end, what is unread is not known
 			}
 		}
 		slices.SortStableFunc(behind, func(a, b *Offset) int { return cmp.Compare(b.Lag.N, a.Lag.N) })

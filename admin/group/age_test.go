@@ -43,3 +43,12 @@ func TestProbesAreBoundedAndShared(t *testing.T) {
 	require.Equal(t, TimeLag{output.IntOf(1), false}, groups[2].Age())
 	require.Equal(t, TimeLag{output.IntOf(0), false}, groups[3].Age())
 }
+
+func TestAGroupBeyondTheEndIsNotCaughtUp(t *testing.T) {
+	groups := []Group{lagging("t", 0, -5), lagging("t", 0, 0)}
+	require.Empty(t, chooseRecordAgeProbes(groups))
+	require.False(t, groups[0].Age().Ms.OK)
+	require.Equal(t, 1, groups[0].BeyondEnd())
+	require.Equal(t, output.IntOf(0), groups[1].Age().Ms)
+	require.Zero(t, groups[1].BeyondEnd())
+}

@@ -25,6 +25,17 @@ func (g *Group) Lag() output.OptionalInt {
 	return output.OptionalInt{N: g.TotalLag, OK: slices.ContainsFunc(g.Offsets, func(o Offset) bool { return o.Lag.OK })}
 }
 
+// BeyondEnd counts the partitions in which the group has committed beyond the log's end. They add nothing to its lag,
+// but it is not caught up there: it skips the records that fill the gap.
+func (g *Group) BeyondEnd() (partitions int) {
+	for _, o := range g.Offsets {
+		if o.Lag.N < 0 {
+			partitions++
+		}
+	}
+	return partitions
+}
+
 // LagProblem says why the lag is unknown, in whole or in part. It is "" if nothing failed.
 func (g *Group) LagProblem() string {
 	if g.OffsetsErr != nil {

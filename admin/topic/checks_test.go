@@ -62,12 +62,17 @@ func TestOnlyRecordsInsideACutNeedTimestamps(t *testing.T) {
 		ends: map[int32]consume.Range{
 			0: {From: 0, End: 2}, 1: {From: 0, End: 4}, 2: {From: 3, End: 4}, 3: {From: 3, End: 5},
 		},
-		found: map[int32]bool{},
+		found: map[int32]error{},
 	}
 	for p := range s.ends {
 		s.visit(p, b.Build())
 	}
-	require.Equal(t, map[int32]bool{1: true, 3: true}, s.found)
+	require.Equal(t, map[int32]error{1: errUnknownAge, 3: errUnknownAge}, s.found)
+
+	garbled := b.Build()
+	clear(garbled[recordbatch.HeaderBytes:])
+	s.visit(0, garbled)
+	require.Equal(t, errUndecodedAge, s.found[0])
 }
 
 func TestADeletionEndangersOnlyRunningReaders(t *testing.T) {

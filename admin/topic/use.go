@@ -14,7 +14,7 @@ import (
 // idleReadersShown is few, because throw-away groups pile up for as long as their offsets stay.
 const idleReadersShown = 5
 
-// Use says who reads a topic, and when it was last written.
+// Use says who reads a topic, and how new its records are.
 type Use struct {
 	// Groups has the readers that the user may see. GroupsError says why some of those may be missing.
 	Groups      []Reader `json:"groups"`
@@ -33,6 +33,8 @@ type Reader struct {
 	Lag   output.OptionalInt `json:"lag"`
 	// LagAtLeast says that Lag leaves out partitions whose lag is unknown, or that have no commit.
 	LagAtLeast bool `json:"lagAtLeast,omitempty"`
+	// BeyondEnd counts the partitions in which the group has committed beyond the log's end.
+	BeyondEnd int `json:"partitionsBeyondEnd,omitempty"`
 }
 
 // ReadUse waits only briefly for each broker, because a topic is often described while some are down. It omits all but
@@ -75,7 +77,13 @@ func (u *Use) setLastWrite(newest kadm.ListedOffsets, err error) {
 
 func (u *Use) setGroups(readers group.Readers) {
 	for _, g := range readers.Groups {
-		u.Groups = append(u.Groups, Reader{g.Group, g.State, g.Lag(), g.LeftOut() != "" || g.LagProblem() != ""})
+		u.Groups = append(u.Groups, Reader{
+			Group:      g.Group,
+			State:      g.State,
+			Lag:        g.Lag(),
+			LagAtLeast: g.LeftOut() != "" || g.LagProblem() != "",
+			BeyondEnd:  g.BeyondEnd(),
+		})
 	}
 	u.OmittedGroups = readers.Omitted
 	if readers.Gap != nil {

@@ -2,6 +2,7 @@ package process
 
 import (
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"runtime"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"strandline/integration/kit"
@@ -60,6 +62,23 @@ func TestKeysStayInTheirPartitions(t *testing.T) {
 	s.fails(1, "user-1=NULL", write, "no known hash", "--partition ", "--partitioner", "produced 0 records")
 	s.does(saved, "produce", "old", "--input", "json", "--keep-partitions")
 	s.does("user-1=NULL", append(write, "--partition", "0")...)
+}
+
+func TestKeysFollowTodaysProducersWithoutCompaction(t *testing.T) {
+	t.Parallel()
+	s := shell{kit.Start(t, nil), t}
+	write := strings.Fields("produce t --key-separator =")
+	s.line(0, "topic create t --partitions 2")
+	s.does(forKeys("early-%d=v"), write...)
+	s.line(0, "topic alter t --partitions 3")
+	s.does(forKeys("no-hash-fits-%d=v"), write...)
+	s.does(strings.Repeat(forKeys("user-%d=v"), 50), append(write, "--partitioner", "crc32")...)
+	places := func() map[string]bool {
+		return setOf(lines(s.does("", "consume", "t", "--exit-at-end", "-f", `%p %k\n`)))
+	}
+	before := places()
+	s.does(forKeys("user-%d=added"), write...)
+	require.Equal(t, before, places())
 }
 
 func setOf(texts []string) map[string]bool {
@@ -153,6 +172,7 @@ func TestRangesSearchesAndReaders(t *testing.T) {
 		{"--search k1 --in value --exit-at-end", ""},
 		{"--search n>0 --in field --count 2", "12"},
 		{"--search n<2 --in field --last 1", "1"},
+		{"--search n>0 --search n<3 --in field --exit-at-end", "12"},
 		{"--group billing --until 3 --search k1", "1"},
 	} {
 		require.Equal(t, c[1], s.does("", strings.Fields("consume t -f %o "+c[0])...), c[0])
@@ -161,12 +181,16 @@ func TestRangesSearchesAndReaders(t *testing.T) {
 		s.line(2, "consume t %s", flags)
 	}
 
+	s.fails(2, "", []string{"consume", "t", "--in", "field", "--search", "n>0 and n<3"}, "--search 'n>0' --search 'n<3'")
+	require.Contains(t, s.line(2, "consume t --partition 0 --partition 1"), "already given as 0")
+	require.Contains(t, s.line(2, "topic alter t --config retention.ms=1y --config retention.ms=1h"), "already given")
+
 	s.line(0, "consume other --group audit --exit-at-end")
 	require.Equal(t, []string{"billing"}, kit.JSONFields(s.line(0, "group list --topic t -o json"), "group"))
 	s.line(1, "group list --topic absent")
 	described := s.line(0, "topic describe t")
 	require.Contains(t, described, "billing (Empty, lag 1)")
-	require.Contains(t, described, now.Add(-time.Minute).UTC().Format(time.RFC3339))
+	require.Regexp(t, "newest timestamp +"+now.Add(-time.Minute).UTC().Format(time.RFC3339), described)
 	require.NotContains(t, described, "audit")
 
 	require.Contains(t, s.line(1, "group reset-offsets copy --from-group absent"), "there is no group absent")
@@ -181,6 +205,28 @@ func TestRangesSearchesAndReaders(t *testing.T) {
 	require.NotContains(t, described, "job-3")
 	require.Contains(t, described, "and 3 more without members")
 	require.Contains(t, s.line(0, "topic describe t -o json"), "job-5")
+
+	var beyond kadm.Offsets
+	beyond.AddOffset("t", 0, 99, -1)
+	require.NoError(t, s.admin().CommitAllOffsets(t.Context(), "copy", beyond))
+	for _, command := range []string{"group describe copy", "group list", "topic describe t"} {
+		printed := s.line(0, "%s", command)
+		require.Contains(t, printed, "beyond the end", command)
+		require.NotContains(t, printed, "caught up", command)
+	}
+}
+
+func TestTheConsoleSaysWhenItCannotSearchKeys(t *testing.T) {
+	t.Parallel()
+	s := shell{kit.Start(t, nil), t}
+	s.does("\x00\x00\x12\x63=secret\n", "produce", "t", "--key-separator", "=", "--raw")
+	require.Regexp(t, "(?s)00 00 12 63.* as an integer.*Incomplete", s.page("/console/records?topic=t&in=exact&q=4707"))
+	for _, place := range []string{"exact", "key"} {
+		code, page := s.Get("/console/records/export?topic=t&q=4707&in=" + place)
+		require.Equal(t, http.StatusBadRequest, code, page)
+		require.Contains(t, page, "binary key")
+	}
+	require.Contains(t, s.page("/console/records/export?topic=t&in=exact&q=00+00+12+63"), "secret")
 }
 
 func TestDryRunsOfTopicsChangeNothing(t *testing.T) {
@@ -237,6 +283,18 @@ func TestATrimByAgeNeedsTimestamps(t *testing.T) {
 
 	s.does(fmt.Sprintf(`{"value":"a","timestamp":%d}`, time.Now().Unix()), "produce", "seconds", "--input", "json")
 	require.Contains(t, s.line(1, "topic trim seconds --older-than 1h --execute"), "give --before an offset")
+}
+
+func TestATrimByAgeSaysThatTimestampsAreOutOfOrder(t *testing.T) {
+	t.Parallel()
+	s := shell{kit.Start(t, nil), t}
+	s.does(strings.Repeat("live\n", 5000), "produce", "t")
+	require.NotContains(t, s.line(0, "topic trim t --older-than 1h"), "out of order")
+	history := fmt.Sprintf(`{"value":"old","timestamp":%d}`, time.Now().Add(-2*time.Hour).UnixMilli())
+	s.does(history, "produce", "t", "--input", "json")
+	require.Regexp(t, "out of order.* offset 5000,", s.line(0, "topic trim t --older-than 1h --execute"))
+	s.line(0, "topic trim t --before 5001 --execute")
+	require.Empty(t, s.does("", "consume", "t", "--exit-at-end"))
 }
 
 func TestADeletionOnATerminalWaitsForRunningGroups(t *testing.T) {

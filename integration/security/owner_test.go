@@ -13,7 +13,7 @@ func TestCommandsWithRightsOnOneTopic(t *testing.T) {
 	s := startSite(t, nil)
 	s.administer(t, "topic create users --partitions 3 --config cleanup.policy=compact --config segment.ms=123456789")
 	files := map[string]string{}
-	for user, rights := range map[string]string{"owner": "All", "writer": "Write"} {
+	for user, rights := range map[string]string{"owner": "All", "writer": "Write", "cleaner": "Delete"} {
 		s.administer(t, "user set "+user)
 		s.administer(t, "acl grant --topic users --principal "+user+" --operation "+rights)
 		files[user] = clientFile(t, s.javaSCRAM(user))
@@ -39,9 +39,14 @@ func TestCommandsWithRightsOnOneTopic(t *testing.T) {
 	s.administer(t, "consume users --group hidden --exit-at-end")
 	described := run("owner", "", "topic describe users", 0)
 	require.Regexp(t, `segment.ms +123456789`, described)
-	require.Regexp(t, `(?s)\n2 +1 +0 +\d+ .*last write +20`, described)
+	require.Regexp(t, `(?s)\n2 +1 +0 +\d+ .*newest timestamp +20`, described)
 	require.NotContains(t, described, "hidden")
 	require.NotContains(t, run("writer", "", "topic describe users", 0), "123456789")
+
+	run("owner", "", "topic alter users --config cleanup.policy=compact,delete", 0)
+	require.Contains(t, run("cleaner", "", "topic trim users --older-than 1ms --execute", 1), "needs Read on topic users")
+	require.Contains(t, run("cleaner", "", "topic trim users --older-than 1d", 0), "not that old")
+	run("cleaner", "", "topic trim users --before 1 --execute", 0)
 
 	run("owner", "", "topic delete users --dry-run", 0)
 	require.Contains(t, run("writer", "", "topic delete users --dry-run", 1), "needs Delete")

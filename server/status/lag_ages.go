@@ -101,7 +101,7 @@ type recordSearches = recentCache[positionInEpoch, partition.FirstRecord]
 // lagAgeMs answers for one position. Once ctx has ended, it uses only the cache.
 func (r *Reporter) lagAgeMs(ctx context.Context, log searchableLog, at Position) int64 {
 	state := log.LogState()
-	if !state.Leading {
+	if !state.Leading || at.Offset > state.LogEndOffset { // a group beyond the end is not caught up
 		return unknownAge
 	}
 	at.Offset = max(at.Offset, state.LogStartOffset)

@@ -43,7 +43,7 @@ func (l *searchedLog) FindFirstRecord(from cluster.Offset) (partition.FirstRecor
 
 func TestALeaderSearchesEachOffsetOnce(t *testing.T) {
 	bubble(t, func(k *kit) {
-		log := &searchedLog{state: partition.LogState{Leading: true, HighWatermark: 10}}
+		log := &searchedLog{state: partition.LogState{Leading: true, HighWatermark: 10, LogEndOffset: 20}}
 		check := func(want int64, searches ...cluster.Offset) {
 			k.Helper()
 			log.searches = nil
@@ -53,6 +53,7 @@ func TestALeaderSearchesEachOffsetOnce(t *testing.T) {
 			require.Equal(k, searches, log.searches)
 		}
 		check(0)
+		require.EqualValues(k, unknownAge, k.r.lagAgeMs(k.Context(), log, Position{Offset: 21}), "beyond the end")
 		log.state.HighWatermark = 12
 		log.result = partition.FirstRecord{Offset: 12} // two markers
 		check(0, 10)
@@ -88,7 +89,7 @@ func TestTheCatalogDatesOldOffsetsUnlessTheyMayBeMarkers(t *testing.T) {
 		tp := k.topic("t", soleReplicaOn(1))
 		age := func(from cluster.Offset) int64 {
 			log := &searchedLog{
-				state:  partition.LogState{Leading: true, HighWatermark: 50},
+				state:  partition.LogState{Leading: true, HighWatermark: 50, LogEndOffset: 50},
 				result: partition.FirstRecord{Offset: from, TierEnd: 50},
 			}
 			return k.r.lagAgeMs(k.Context(), log, Position{tp, from})

@@ -228,6 +228,10 @@ func behindText(d ops.Group) string {
 	case d.LagMsAtLeast:
 		text = "at least " + text
 	}
+	if n := d.BeyondEnd(); n > 0 {
+		text += "; the group has committed beyond the end of " + output.Pluralize(int64(n), "partition") +
+			", and would skip the records up to there. Stop its consumers, and reset its offsets"
+	}
 	var deleted int64
 	for _, o := range d.Offsets {
 		deleted += o.Unread.Deleted

@@ -94,6 +94,9 @@ func printUse(out io.Writer, use ops.Use) error {
 		if g.LagAtLeast && g.Lag.OK {
 			lag += "+"
 		}
+		if g.BeyondEnd > 0 {
+			lag += ", beyond the end"
+		}
 		readers = append(readers, fmt.Sprintf("%s (%s, lag %s)", output.SafeName(g.Group), g.State, lag))
 	}
 	if use.OmittedGroups > 0 {
@@ -105,7 +108,7 @@ func printUse(out io.Writer, use ops.Use) error {
 		readers = append(readers, "none that you may see")
 	}
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
-	fmt.Fprintf(w, "\nlast write\t%s\ngroups\t%s\n", lastWrite, strings.Join(readers, "\n\t"))
+	fmt.Fprintf(w, "\nnewest timestamp\t%s\ngroups\t%s\n", lastWrite, strings.Join(readers, "\n\t"))
 	return w.Flush()
 }
 

@@ -47,16 +47,6 @@ func summarize(g *group.Group) *groupSummary {
 	return s
 }
 
-// BeyondEnd counts the partitions in which the group has committed beyond the log's end.
-func (s *groupSummary) BeyondEnd() (partitions int) {
-	for _, o := range s.Offsets {
-		if o.Lag.N < 0 {
-			partitions++
-		}
-	}
-	return partitions
-}
-
 func (s *groupSummary) Name() string { return s.Group.Group }
 
 var groupListing = page.TableSpec[*groupSummary]{
