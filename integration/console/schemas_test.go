@@ -235,6 +235,11 @@ func TestAnExportIsWholeOrFails(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, cli(t, c, "consume", topic, "--partition", "1", "--exit-at-end", "-o", "json"), exported)
 
+	writeRecords(t, c, topic, &kgo.Record{Partition: 1, Key: []byte{0, 7}})
+	exported, err = download(t, export+"&partition=1&in=key&q=7")
+	require.Error(t, err)
+	require.Contains(t, exported, "binary key '00 07'")
+
 	writeRecords(t, c, topic, &kgo.Record{Partition: 1, Headers: make([]kgo.RecordHeader, 1001)})
 	exported, err = download(t, export)
 	require.Error(t, err)

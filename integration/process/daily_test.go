@@ -221,11 +221,9 @@ func TestTheConsoleSaysWhenItCannotSearchKeys(t *testing.T) {
 	s := shell{kit.Start(t, nil), t}
 	s.does("\x00\x00\x12\x63=secret\n", "produce", "t", "--key-separator", "=", "--raw")
 	require.Regexp(t, "(?s)00 00 12 63.* as an integer.*Incomplete", s.page("/console/records?topic=t&in=exact&q=4707"))
-	for _, place := range []string{"exact", "key"} {
-		code, page := s.Get("/console/records/export?topic=t&q=4707&in=" + place)
-		require.Equal(t, http.StatusBadRequest, code, page)
-		require.Contains(t, page, "binary key")
-	}
+	code, page := s.Get("/console/records/export?topic=t&in=exact&q=4707")
+	require.Equal(t, http.StatusBadRequest, code, page)
+	require.Contains(t, page, "binary key")
 	require.Contains(t, s.page("/console/records/export?topic=t&in=exact&q=00+00+12+63"), "secret")
 }
 
