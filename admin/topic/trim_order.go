@@ -21,8 +21,8 @@ const (
 // firstIsNewNote is for a log in which the sample has found nothing older.
 const firstIsNewNote = "the first record is not that old, and it keeps all that follow, whatever their timestamps"
 
-// explainEmptyCuts gives a note to each partition in which a trim by time deletes none of its records. Otherwise history
-// that was loaded behind newer records would seem to be gone.
+// explainEmptyCuts gives a note to each partition in which a trim by time deletes none of its records. Otherwise
+// history that was loaded behind newer records would seem to be gone.
 func explainEmptyCuts(ctx context.Context, conn *client.Connection, name string, cuts []PartitionTrim, beforeMs int64) {
 	search := newOlderSearch(cuts, beforeMs)
 	if len(search.open) == 0 {
