@@ -105,12 +105,15 @@
 //     before it acknowledges them, also those that came before the ISR shrank. It has other
 //     records synced in the background.
 //   - P14 Once the tier is off, a replica keeps every record from LogStartOffset on, and
-//     copies those that it lacks from the tier before it is compacted.
-//   - P15 A replica of a tiered topic has a whole log (HasWholeLog) or a tail. A whole log serves every offset, and is
-//     compacted only below RemoteEndOffset. A tail is never compacted, and the tier serves the offsets at which it may
-//     lack a tombstone. Until the tier has those, the log keeps its head.
+//     copies those that it lacks from the tier before it is compacted. A tail of a topic that keeps whole logs copies
+//     its head too. That tail has every tombstone from its first offset on, and the tier removes none during the copy.
+//   - P15 A replica of a tiered topic has a whole log (HasWholeLog) or a tail. A whole log serves every offset. Its
+//     compaction spares tombstones, markers and the newest sealed segment until they are uploaded. A tail is never
+//     compacted, and the tier serves the offsets at which it may lack a tombstone. Until the tier has those, the log
+//     keeps its head.
 //   - P16 A tail's segment that starts in the remotely compacted range (RemoteLog.Floor) is sealed, and is removed as
-//     soon as P4 allows it. A whole log loses records only to compaction, the log start and GiveUpWholeLog.
+//     soon as P4 and a running Backfill allow it. A whole log loses records only to compaction, the log start and
+//     GiveUpWholeLog.
 //   - P17 (forward B6) A forwarded transactional batch is not appended after a marker of its producer
 //     that the receiver's log lacked when the batch arrived there.
 //   - P18 In a bucket topic, the first batch of a producer is not overtaken by a later one.

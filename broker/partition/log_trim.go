@@ -28,6 +28,17 @@ func (p *Partition) GiveUpWholeLog(ctx context.Context) (removed int, bytes int6
 	return 0, 0, nil
 }
 
+// DispensableBytes returns the size of the local segments for which the tier could stand in (P4).
+func (p *Partition) DispensableBytes() (bytes int64) {
+	end := p.dispensableEnd(p.HighWatermark())
+	for _, segment := range p.log.Segments() {
+		if segment.Sealed && segment.Next <= end {
+			bytes += segment.Bytes
+		}
+	}
+	return bytes
+}
+
 // trimLimit returns the offset below which segments may be removed, for a high watermark.
 type trimLimit func(highWatermark cluster.Offset) cluster.Offset
 
@@ -71,9 +82,13 @@ func (p *Partition) trimStep(below cluster.Offset, limit trimLimit) (removed int
 }
 
 // TrimBelowFloor seals and removes the local segments that start within the range compacted in the remote tier (P16),
-// because they may hold values that were erased there. It takes no lock if there is nothing to do.
+// because they may hold values that were erased there. The segments that keep a tail from growing back go too. It takes
+// no lock if there is nothing to do.
 func (p *Partition) TrimBelowFloor(ctx context.Context) (removed int, bytes int64, err error) {
 	floor, log := p.remoteOnlyEndOffset(), p.log.raw()
+	if p.ShouldRegrow() {
+		floor = max(floor, min(p.incompleteEnd(), p.remoteEnd()))
+	}
 	if floor <= log.SegmentBase(0) || p.attached() || p.checkOnline() != nil {
 		return 0, 0, nil
 	}

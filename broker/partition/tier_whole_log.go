@@ -1,9 +1,11 @@
 package partition
 
 import (
+	"errors"
 	"slices"
 
 	"strandline/broker/storage/locallog"
+	"strandline/internal/cluster"
 )
 
 // A replica of a tiered, compacted topic has a whole log or a tail (P15).
@@ -37,6 +39,39 @@ func (v *tierView) needsTierForDamage() bool {
 	return slices.ContainsFunc(v.log.raw().Damage(), func(d Damage) bool {
 		return d.SegmentNext > v.catalogLogStartOffset() && d.SegmentNext <= v.remoteEnd()
 	})
+}
+
+// ShouldRegrow reports whether this replica has a tail, although its topic keeps whole logs (P14).
+func (v *tierView) ShouldRegrow() bool {
+	return v.settings.Load().KeepsWholeLogs && !v.attached() && !v.HasWholeLog()
+}
+
+var (
+	errTierEndsBeforeTail = errors.New("the store does not have the records just before its first segment yet")
+	errTailIsIncomplete   = errors.New("its first segments are incomplete, and the store may still lack them")
+)
+
+// CheckRegrowth returns nil if the tier's records can be put in front of this tail.
+func (v *tierView) CheckRegrowth() error {
+	switch local := v.log.LocalStartOffset(); {
+	case local > v.remoteEnd():
+		return errTierEndsBeforeTail
+	case local < v.incompleteEnd():
+		return errTailIsIncomplete
+	}
+	return v.CheckWritable() // the catalog may be stale
+}
+
+// incompleteEnd returns the offset below which a tail may lack records that the tier has: removed tombstones, lost
+// segments and damaged ones. A head from the tier could bring back the values that those records delete.
+func (v *tierView) incompleteEnd() cluster.Offset {
+	end := max(v.log.CompactedTombstonesBelow(), v.storedDamageEnd())
+	for _, hole := range v.log.raw().Holes() {
+		if hole.From < v.remoteEnd() {
+			end = max(end, hole.To)
+		}
+	}
+	return end
 }
 
 // CanReplaceTier reports whether this replica has all that the tier has, without known damage.

@@ -25,6 +25,8 @@ type replica struct {
 	role       *roleState           // set with p
 	// verification is the running or unread check of the leader's copy, or nil. Only the applier uses it.
 	verification *leaderVerification
+	// tailReason is what last kept the replica from copying its head from the tier. It may be nil.
+	tailReason atomic.Pointer[error]
 }
 
 // registry holds the hosted replicas. Reading it takes no lock.

@@ -22,8 +22,9 @@ import (
 // testHolds is a DeletionGuard and a Config.TierHolds whose answers a test sets.
 type testHolds struct{ records, segments, store atomic.Pointer[hold.Hold] }
 
-func (h *testHolds) KeepsRecords(cluster.TopicID) *hold.Hold { return h.records.Load() }
-func (h *testHolds) KeepsLocalSegments() *hold.Hold          { return h.segments.Load() }
+func (h *testHolds) KeepsRecords(cluster.TopicID) *hold.Hold    { return h.records.Load() }
+func (h *testHolds) DelaysLocalCompaction(cluster.TopicID) bool { return h.records.Load() != nil }
+func (h *testHolds) KeepsLocalSegments() *hold.Hold             { return h.segments.Load() }
 
 func (h *testHolds) ofTier(*partition.Partition) []*hold.Hold {
 	return []*hold.Hold{h.records.Load(), h.store.Load()}

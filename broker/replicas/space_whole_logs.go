@@ -8,8 +8,8 @@ import (
 	"strandline/broker/storage/cleaner"
 )
 
-// wholeLogKeptBytes is the size up to which a whole log stays on a full disk. A smaller one would free little, and
-// applications cannot start without such topics.
+// wholeLogKeptBytes is how much a whole log must be able to free before it gives way to a full disk. Less is not worth
+// it, because applications cannot start without such topics.
 const wholeLogKeptBytes = 1 << 30
 
 // giveUpWholeLog turns the largest whole log into a tail, if the directory is full although all else has been evicted.
@@ -19,7 +19,10 @@ func (s *Space) giveUpWholeLog(ctx context.Context, d *dir, here []*replica) {
 		return
 	}
 	large := slices.DeleteFunc(slices.Clone(here), func(r *replica) bool {
-		return !r.p.HasWholeLog() || r.p.LocalBytes() <= s.wholeLogKeptBytes || r.p.CheckWritable() != nil
+		if !r.p.HasWholeLog() || r.p.LocalBytes() <= s.wholeLogKeptBytes || r.p.CheckWritable() != nil {
+			return true
+		}
+		return r.p.DispensableBytes() <= s.wholeLogKeptBytes // this asks the store, so it comes last
 	})
 	slices.SortFunc(large, func(a, b *replica) int { return cmp.Compare(b.p.LocalBytes(), a.p.LocalBytes()) })
 	for _, r := range large {
@@ -31,17 +34,9 @@ func (s *Space) giveUpWholeLog(ctx context.Context, d *dir, here []*replica) {
 		}
 		_ = r.p.PurgeDeletedFiles()
 		if !r.p.HasWholeLog() {
-			s.logger.Warn(
-				"a full log directory gives up the whole log of a compacted partition; its reads now need the store",
-				"partition",
-				r.Key.String(),
-				"dir",
-				d.Path,
-				"local_bytes",
-				size,
-				"remedy",
-				"add room; a new replica gets a whole log if its leader has one",
-			)
+			const message = "a full log directory gives up the whole log of a compacted partition; its reads now need the store"
+			s.logger.Warn(message, "partition", r.Key.String(), "dir", d.Path, "local_bytes", size,
+				"remedy", "add room, and the log grows back")
 			return
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/internal/disk/disktest"
+	"strandline/internal/hold"
 	"strandline/metadata/command"
 	"strandline/metadata/image"
 )
@@ -38,11 +39,13 @@ func (f *fixedRoom) Usage(string) (disk.Usage, error) {
 func TestOnlyALargeWholeLogGivesWayAndOnlyOnAFullDisk(t *testing.T) {
 	for name, c := range map[string]struct {
 		keptBytes   int64
+		uploaded    cluster.Offset
 		full, gives bool
 	}{
-		"small":                 {wholeLogKeptBytes, true, false},
-		"large, under pressure": {100, false, false},
-		"large, on a full disk": {100, true, true},
+		"small":                  {wholeLogKeptBytes, 3, true, false},
+		"large, under pressure":  {200, 3, false, false},
+		"large, on a full disk":  {200, 3, true, true},
+		"large, hardly uploaded": {200, 1, true, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			fs, ctl, remote := &fixedRoom{FS: disktest.NewCrash(1)}, newController(t), &tier{}
@@ -59,7 +62,7 @@ func TestOnlyALargeWholeLogGivesWayAndOnlyOnAFullDisk(t *testing.T) {
 				n.keys(topic, "k")
 				require.NoError(t, p.Roll())
 			}
-			remote.set(3)
+			remote.set(c.uploaded)
 			pass()
 			require.True(t, p.HasWholeLog(), "the broker's local limit does not apply")
 			plan, _ := n.m.Retention.plan(n.m.hosted.lookup(p.TopicPartition()), true)
@@ -76,14 +79,18 @@ func TestOnlyALargeWholeLogGivesWayAndOnlyOnAFullDisk(t *testing.T) {
 	}
 }
 
-func TestAWholeLogIsCompactedAsItIsUploaded(t *testing.T) {
+func TestAWholeLogIsCompactedAheadOfItsUploads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs, ctl, remote := disktest.NewCrash(1), newController(t), &tier{}
 		require.NoError(t, disk.EnsureDir(fs, metadataDir))
 		index, err := keyindex.Open(keyindex.Config{FS: fs, Dir: path.Join(metadataDir, "keyindex")})
 		require.NoError(t, err)
 		defer func() { require.NoError(t, index.Close()) }()
-		n := tieredNode(t, fs, ctl, remote, func(cfg *Config) { cfg.Index = index })
+		var withheld atomic.Pointer[hold.Hold]
+		n := tieredNode(t, fs, ctl, remote, func(cfg *Config) {
+			cfg.Index = index
+			cfg.Withheld = func(cluster.TopicPartition) *hold.Hold { return withheld.Load() }
+		})
 		defer n.stop()
 		topic := ctl.create("t", 1, wholeLogs())
 		synctest.Wait()
@@ -97,9 +104,7 @@ func TestAWholeLogIsCompactedAsItIsUploaded(t *testing.T) {
 			rounds(time.Minute)
 			require.Equal(t, want, n.offsets(topic))
 		}
-		requireOffsets(0, 1, 2, 3)
-		remote.set(2)
-		requireOffsets(1, 2, 3)
+		requireOffsets(2, 3)
 		names, err := index.Partitions()
 		require.NoError(t, err)
 		require.Equal(t, []cluster.TopicPartition{keyindex.WholeLogName(p.TopicPartition())}, names)
@@ -107,8 +112,58 @@ func TestAWholeLogIsCompactedAsItIsUploaded(t *testing.T) {
 		ctl.apply(command.FeatureSet{Name: image.VersionFeature, Level: image.BaseLevel})
 		ctl.apply(command.TopicHeld{Topic: topic, Hold: cluster.HoldDeletion})
 		remote.set(4)
-		requireOffsets(1, 2, 3)
+		requireOffsets(2, 3)
+		withheld.Store(&hold.Hold{})
 		ctl.apply(command.TopicHeld{Topic: topic, Hold: cluster.NoHold})
+		requireOffsets(2, 3)
+		withheld.Store(nil)
 		requireOffsets(3)
+	})
+}
+
+func TestATailGrowsBackOnlyIfEveryWholeLogCouldThenDouble(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fs, ctl, remote := &fixedRoom{FS: disktest.NewCrash(1)}, newController(t), &tier{}
+		fs.free.Store(1 << 39)
+		n := tieredNode(t, fs, ctl, remote)
+		defer n.stop()
+		topic, other := ctl.create("t", 1, wholeLogs()), ctl.create("other", 1, wholeLogs())
+		synctest.Wait()
+		p := n.get(topic, 0)
+		n.keys(other, "a", "b", "c")
+		for range 3 {
+			n.keys(topic, "k")
+			require.NoError(t, p.Roll())
+		}
+		remote.set(2)
+		pass()
+		const headBytes = 1 << 20
+		remote.bytes.Store(headBytes + p.LocalBytes()/3)
+		need := 2*headBytes + p.LocalBytes()/3*2 + n.get(other, 0).LocalBytes()
+		r := n.m.hosted.lookup(p.TopicPartition())
+		spare, err := n.m.Space.spareBytes(r.dir)
+		require.NoError(t, err)
+		fs.free.Add(need - 1 - spare)
+		_, _, err = p.GiveUpWholeLog(t.Context())
+		require.NoError(t, err)
+		reason := func() error {
+			rounds(backfillPauseMax)
+			described, err := n.m.DescribeReplica(p.TopicPartition())
+			require.NoError(t, err)
+			return described.StaysTail
+		}
+		require.ErrorContains(t, reason(), "no room")
+		require.Zero(t, remote.reads.Load())
+
+		fs.free.Add(1)
+		require.ErrorIs(t, reason(), errNoObjects)
+		require.NotContains(t, n.log.String(), "cannot copy")
+
+		ctl.apply(command.ConfigsChanged{
+			Kind:    2,
+			Topic:   topic,
+			Changes: []command.ConfigChange{{Key: "local.retention.bytes", Value: "1000000"}},
+		})
+		require.NoError(t, reason(), "the topic asks for tails")
 	})
 }

@@ -121,7 +121,7 @@ func TestTheTierOfACompactedTopicStaysOn(t *testing.T) {
 	start, swap := f.rewriteOfA()
 	f.must(start)
 	f.must(swap)
-	require.Regexp(t, "holds the only copy.*Copy the topic.*To delete those keys instead, set cleanup.policy=delete",
+	require.Regexp(t, "holds the only copy.*local.retention.bytes=-1.*To delete those keys instead, set cleanup.policy",
 		f.ask(f.switchOff(0, 0, 0)))
 	require.Regexp(t, "only uploaded records are compacted. Set it to false, or set cleanup.policy=delete",
 		f.ask(setting("remote.log.copy.disable", "true")))

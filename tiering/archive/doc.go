@@ -29,9 +29,10 @@
 //   - A7 Replicas may roll at different offsets, so an upload may start inside a segment.
 //     An urgent one may end inside a segment whose end stays undecided.
 //   - A8 Replicas compact their logs independently, so one may hold a value whose
-//     tombstone another has removed. The compacted part of a log therefore comes from
-//     one replica under one leader epoch, in an import.
-//   - A9 Segments of a compacted topic are uploaded as written, with a key block.
+//     tombstone another has removed. The part of a log that has lost tombstones therefore
+//     comes from one replica under one leader epoch, in an import.
+//   - A9 Segments of a compacted topic are uploaded with a key block. A whole log may compact
+//     them while they wait, so an upload checks that it has opened the file that it was planned for.
 //   - A10 A slow link does not stop uploads. A partition overlaps only as many as the
 //     link has just carried in an eighth of the deadline. The deadline stretches, see
 //     tiering/upload.

@@ -227,6 +227,35 @@ func TestASegmentThatCannotBeOpenedIsNotSkipped(t *testing.T) {
 	})
 }
 
+// A9.
+func TestAnUploadIsPlannedAgainIfItsSegmentIsRewritten(t *testing.T) {
+	for name, rewrite := range map[string]func(*tiertest.Segment) error{
+		"it is joined to another": func(*tiertest.Segment) error { return locallog.ErrNoSegment },
+		"it ends earlier": func(s *tiertest.Segment) error {
+			s.Next, s.Bytes = s.Batches[2].BaseOffset(), s.Batches[2].Position
+			return nil
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 1)
+			r := w.replicas[0]
+			s := r.AddSegment(3, 10)
+			var opened atomic.Bool
+			r.Opened = func(cluster.Offset) error {
+				if opened.Swap(true) {
+					return nil
+				}
+				return rewrite(s)
+			}
+			w.start()
+			w.pass(time.Second)
+			require.Empty(t, w.a.LastError(r.TP), name)
+			require.Len(t, w.live(r), 1, name)
+			require.Equal(t, s.Next, w.live(r)[0].End, "%s: the object covers no offsets whose records it lacks", name)
+		})
+	}
+}
+
 type unreadableBatches struct{ *tiertest.Replica }
 
 func (unreadableBatches) BatchBase(o cluster.Offset) (cluster.Offset, error) {

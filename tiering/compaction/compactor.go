@@ -181,7 +181,7 @@ func (c *Compactor) replaceTask(old *partitionTask, tp cluster.TopicPartition, c
 	t.ctx, t.cancel = context.WithCancel(c.ctx)
 	t.compactedBelow = current.replica.CompactedTombstonesBelow()
 	if c.cfg.replicated(tp) {
-		t.compactedBelow = current.replica.Status().LogEndOffset // no tiered log is compacted above the remote end
+		t.compactedBelow = current.replica.Status().LogEndOffset // no tiered log loses tombstones above the remote end
 	}
 	if old != nil {
 		old.cancel()

@@ -47,11 +47,13 @@ func TestDeletionsWaitForTheRestoreCheck(t *testing.T) {
 	}
 	g.started = time.Now()
 	require.Equal(t, []bool{true, true, true}, waiting())
+	require.True(t, g.DelaysLocalCompaction(inventorytest.TopicIDOf("tiered")))
 	require.Nil(t, g.Withheld(cluster.TopicPartition{Topic: inventorytest.TopicIDOf("tiered")}))
 
 	g.started = time.Now().Add(-rules.LocalDeletionWaitMax)
 	g.actOnRestoreCheck(t.Context())
 	require.Equal(t, []bool{true, false, false}, waiting())
+	require.False(t, g.DelaysLocalCompaction(inventorytest.TopicIDOf("tiered")))
 
 	g.started = time.Now()
 	check.answer(rules.Finding{})

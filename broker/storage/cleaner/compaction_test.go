@@ -142,7 +142,7 @@ func describeCompaction(s CompactionState, l CompactionLimits) string {
 // C2.
 func TestManySmallSegmentsAreDueBesideALargeCleanPart(t *testing.T) {
 	limits := CompactionLimits{DirtyRatio: 0.5, MaxLag: forever, SegmentBytes: 1 << 30}
-	s := CompactionState{Indexed: 1, Segments: []CompactionSegment{{Next: 1, Bytes: 1 << 29, Sealed: true}}}
+	s := CompactionState{Indexed: 1, Segments: []CompactionSegment{{Next: 1, Bytes: 1 << 29, Sealed: true, Known: true}}}
 	for s.Decided = 1; s.Decided <= SmallSegmentsMax+1; s.Decided++ {
 		require.Empty(t, MeasureBacklog(s, limits).Due)
 		s.Segments = append(s.Segments, CompactionSegment{Base: s.Decided, Next: s.Decided + 1, Bytes: 100, Sealed: true})

@@ -610,7 +610,7 @@ func TestMarkersOfOneProducer(t *testing.T) {
 }
 
 // TestIndexMissesARewrite: where a stop kept it from hearing of a rewrite, or power
-// was lost since, the index counts the new segments again.
+// was lost since, the index starts anew.
 func TestIndexMissesARewrite(t *testing.T) {
 	b := newBench(t, disktest.NewCrash(1))
 	defer b.close(false)

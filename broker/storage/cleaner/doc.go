@@ -74,6 +74,8 @@
 //     the removal takes effect.
 //   - C9 min.compaction.lag.ms counts from a segment's last write or its largest timestamp,
 //     whichever is later. A rewrite does not restart it.
+//   - C10 Tombstones and markers from Source.PurgeableEnd on get no delete horizon and do not expire. A tombstone
+//     there still goes if a later record supersedes it.
 //
 // Goroutines: none. Files: through broker/storage/locallog. Errors: the Compactor returns
 // log and index errors, and ErrInterrupted.

@@ -44,7 +44,8 @@ type bench struct {
 	c        *Compactor
 	holds    cluster.Offset // first undecided offset, if above 0
 	serial   int
-	onStep   func() // before each step of a pass
+	uploaded *cluster.Offset // the remote end of a whole log; nil for a local one
+	onStep   func()          // before each step of a pass
 	onCommit func() error
 	// afterCommit supplies the result of a completed install.
 	afterCommit func() error
@@ -120,6 +121,13 @@ func (b *bench) Decided() cluster.Offset {
 		decided = min(decided, b.holds)
 	}
 	return decided
+}
+
+func (b *bench) PurgeableEnd() cluster.Offset {
+	if b.uploaded != nil {
+		return *b.uploaded
+	}
+	return b.log.EndOffset()
 }
 
 // stable is the last stable offset, everything appended being committed.

@@ -164,9 +164,10 @@ func (r *rewriter) filterDataBatch(b recordbatch.Batch) (f recordbatch.FilterRes
 }
 
 // filterControlBatch keeps a marker until its transaction's batches are all removed and the
-// marker's delete horizon has passed.
+// marker's delete horizon has passed. Another replica may have uploaded those batches, so the marker also stays until
+// it is uploaded.
 func (r *rewriter) filterControlBatch(b recordbatch.Batch) (f recordbatch.FilterResult, err error) {
-	needed := r.txns.observeBatch(b.ProducerID(), true)
+	needed := r.txns.observeBatch(b.ProducerID(), true) || b.NextOffset() > r.purgeableEnd
 	if b.RecordCount() == 0 {
 		return f, nil
 	}
@@ -257,11 +258,11 @@ func (r *rewriter) storeNewSegmentCounts(oldSegments []locallog.SegmentInfo) err
 	for _, info := range r.rw.Segments() {
 		i := slices.IndexFunc(r.tallies, func(t *keyindex.SegmentCounter) bool { return t.Base() == info.Base })
 		if i < 0 {
-			continue // the next pass recounts this segment
+			continue // the next pass makes the index anew
 		}
 		s := r.tallies[i].Segment()
 		s.Next, s.Bytes = info.Next, info.Bytes
-		s.CleanedThrough, s.FilteredAt = r.index.Position().Offset, r.now.UnixMilli()
+		s.CleanedThrough, s.FilteredAt = r.index.Position().Offset, r.filteredAt(s)
 		segments = append(segments, s)
 		r.result.BytesAfter += info.Bytes
 	}
@@ -283,7 +284,16 @@ func (r *rewriter) markSegmentCompacted() error {
 	if !ok {
 		return nil
 	}
-	s.CleanedThrough, s.FilteredAt = r.index.Position().Offset, r.now.UnixMilli()
+	s.CleanedThrough, s.FilteredAt = r.index.Position().Offset, r.filteredAt(s)
 	s.DeadRecords, s.DeadBytes = 0, 0
 	return r.index.ReplaceSegments(r.run.First, r.run.Next, []keyindex.Segment{s})
+}
+
+// filteredAt returns the time of this rewrite, or 0 if it had to spare the segment's tombstones and markers. A pass
+// after their upload then takes them up again.
+func (r *rewriter) filteredAt(s keyindex.Segment) int64 {
+	if s.Next > r.purgeableEnd {
+		return 0
+	}
+	return r.now.UnixMilli()
 }

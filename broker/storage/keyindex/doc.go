@@ -41,7 +41,9 @@
 //     written atomically.
 //   - K2 An offset is put on the list of dead ones once.
 //   - K3 A segment's counts hold for a file of size Segment.Bytes and for all
-//     records below the position. A file of another size is recounted.
+//     records below the position. An index that lacks the counts of a file below
+//     its position must be Reset. The file may come from another copy of the log,
+//     with a value whose key the index has forgotten. That value would outlive its tombstone.
 //   - K4 A key is forgotten only after its last record has durably left the log.
 //     Otherwise that record would never be found dead.
 //

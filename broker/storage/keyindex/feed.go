@@ -83,10 +83,7 @@ func (f *Feed) Add(b recordbatch.Batch, aborted bool) error {
 	if err := f.mergeIfFull(int(b.RecordCount())); err != nil {
 		return err
 	}
-	s := &f.p.segments[f.at]
-	records, err := f.p.countBatch(s, &f.decoder, b, aborted, f.put, func(l latestRecord) {
-		f.dead = append(f.dead, l.offset)
-	})
+	records, err := f.countBatch(b, aborted)
 	if err != nil {
 		return err
 	}
@@ -123,16 +120,9 @@ func (f *Feed) putStaged() {
 	f.staged = f.staged[:0]
 }
 
-// countBatch adds a batch's records to the counts in s. It passes aborted and keyless records to onDead, and all other
-// records to onKeyed.
-func (p *Partition) countBatch(
-	s *Segment,
-	d *recordbatch.Decoder,
-	b recordbatch.Batch,
-	aborted bool,
-	onKeyed func(h hash, l latestRecord),
-	onDead func(l latestRecord),
-) (records int64, err error) {
+// countBatch adds a batch's records to the counts of the current segment. Aborted and keyless records are dead at once.
+func (f *Feed) countBatch(b recordbatch.Batch, aborted bool) (records int64, err error) {
+	s := &f.p.segments[f.at]
 	s.Transactions = s.Transactions || b.IsTransactional() || b.IsControl()
 	if b.RecordCount() == 0 {
 		s.Emptied++
@@ -144,7 +134,7 @@ func (p *Partition) countBatch(
 		return 0, nil
 	}
 	tombstones := false
-	for r, err := range d.Keys(b) {
+	for r, err := range f.decoder.Keys(b) {
 		if errors.Is(err, recordbatch.ErrUnreadable) {
 			// Count an unreadable batch as live: compaction keeps it whole, and its records supersede no earlier records.
 			s.Records += int64(b.RecordCount())
@@ -163,14 +153,14 @@ func (p *Partition) countBatch(
 		if aborted || r.Key == nil {
 			s.DeadRecords++
 			s.DeadBytes += l.bytes
-			onDead(l)
+			f.dead = append(f.dead, l.offset)
 			continue
 		}
 		if r.Tombstone {
 			tombstones = true
 			s.Tombstones++
 		}
-		onKeyed(p.meta.secret.sum(r.Key), l)
+		f.put(f.p.meta.secret.sum(r.Key), l)
 	}
 	s.recordDeleteHorizon(b, tombstones)
 	return records, nil

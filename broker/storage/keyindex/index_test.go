@@ -185,20 +185,6 @@ func TestAgainstATwin(t *testing.T) {
 			feedAll(t, p, w)
 			w.check(t, p)
 		}
-		// Counting again from the records gives the same.
-		before := p.Segments()
-		for _, s := range w.segments {
-			known, _ := p.Segment(s[0])
-			c := p.BeginRecount(s[0], s[1], known.Bytes, 1)
-			for _, b := range w.batches {
-				if b.BaseOffset() >= s[0] && b.BaseOffset() < s[1] {
-					require.NoError(t, c.Add(b, w.aborted[b.BaseOffset()]))
-				}
-			}
-			require.NoError(t, c.Commit())
-		}
-		require.Equal(t, before, p.Segments())
-		w.check(t, p)
 		require.NoError(t, x.Close())
 	}
 }
@@ -244,34 +230,6 @@ func TestSegmentsThatEndInAHole(t *testing.T) {
 	_, err = feed.Commit(Position{end + 5, 3})
 	require.NoError(t, err)
 	require.Equal(t, Position{end + 5, 9}, p.Position(), "never back")
-}
-
-// TestCountKeepsToThePosition: of a segment that is fed in part only that is counted.
-func TestCountKeepsToThePosition(t *testing.T) {
-	p := fresh(t, testIndex(t, disktest.NewCrash(1)))
-	w := newTwin()
-	rng := rand.New(rand.NewPCG(1, 1))
-	for range 6 {
-		w.batch(rng, 1000)
-	}
-	end := w.next
-	feed := p.NewFeed(1)
-	feed.BeginSegment(0, end, 100)
-	for _, b := range w.batches[:3] {
-		require.NoError(t, feed.Add(b, w.aborted[b.BaseOffset()]))
-	}
-	_, err := feed.Commit(Position{w.batches[2].NextOffset(), 7})
-	require.NoError(t, err)
-	before, ok := p.Segment(0)
-	require.True(t, ok)
-	count := p.BeginRecount(0, end, 100, 1)
-	for _, b := range w.batches {
-		require.NoError(t, count.Add(b, w.aborted[b.BaseOffset()]))
-	}
-	require.NoError(t, count.Commit())
-	after, ok := p.Segment(0)
-	require.True(t, ok)
-	require.Equal(t, before, after)
 }
 
 func TestReplacedAndForgotten(t *testing.T) {

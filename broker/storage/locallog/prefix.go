@@ -2,9 +2,11 @@ package locallog
 
 import (
 	"fmt"
+	"slices"
 
 	"strandline/broker/storage/producerstate"
 	"strandline/broker/storage/recordbatch"
+	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
 )
 
@@ -47,4 +49,29 @@ func (p *PrefixRewrite) Append(batches []byte) error {
 		p.producers.AdvanceHighWatermark(b.NextOffset())
 	}
 	return nil
+}
+
+// LacksMarker reports whether a transaction of the prefix has its marker neither there nor in the log. It would stay
+// open for ever on a replica that copies the log.
+func (p *PrefixRewrite) LacksMarker() (bool, error) {
+	open := p.producers.OpenTxns()
+	if len(open) == 0 {
+		return false, nil
+	}
+	_, err := p.log.Headers(p.next, p.log.EndOffset(), func(h segment.Header) bool {
+		if h.Control {
+			open = slices.DeleteFunc(open, func(t producerstate.OpenTxn) bool { return t.ProducerID == h.ProducerID })
+		}
+		return len(open) > 0
+	})
+	return len(open) > 0, err
+}
+
+// forgetHeadBelow voids what was known of the offsets that a prefix fills. The prefix has no holes. It may have values
+// that the log had removed, so a rewrite that has begun must not remove their tombstones (see raiseBasis).
+func (l *Log) forgetHeadBelow(end cluster.Offset) {
+	holes := slices.DeleteFunc(slices.Clone(l.Holes()), func(hole MissingRange) bool { return hole.To <= end })
+	l.holes.Store(&holes)
+	l.basisDropped.Store(true)
+	l.truncations.Add(1)
 }

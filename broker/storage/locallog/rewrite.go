@@ -205,7 +205,7 @@ func (rw *Rewrite) Prepare(removedBelow cluster.Offset) error {
 		return l.rewriteError("rewrite: write what is replaced", err)
 	}
 	err := l.updateCompactionCheckpoint(func(c *compactionCheckpoint) {
-		if rw.snapshot != nil || (rw.head != nil && !rw.gaps && rw.end == rw.next) {
+		if rw.snapshot != nil || (rw.head != nil && !rw.gaps && rw.end == rw.next && removedBelow == 0) {
 			return // copying a suffix or a complete prefix adds no offset gaps
 		}
 		c.known = true
@@ -219,7 +219,7 @@ func (rw *Rewrite) Prepare(removedBelow cluster.Offset) error {
 		return l.rewriteError("rewrite: write "+CompactionCheckpointName, err)
 	}
 	l.setRewriting(true)
-	if err := l.unlistSegments(rw.old); err != nil {
+	if err := rw.unlistReplaced(); err != nil {
 		l.setRewriting(false)
 		return l.rewriteError("rewrite: write "+InventoryName, err)
 	}
@@ -230,6 +230,14 @@ func (rw *Rewrite) Prepare(removedBelow cluster.Offset) error {
 	rw.prepared, rw.purges = true, removedBelow > 0
 	l.runTestHook(StepRewriteSwap)
 	return nil
+}
+
+// unlistReplaced takes the replaced segments out of the inventory. A prefix replaces the lost ones before its end.
+func (rw *Rewrite) unlistReplaced() error {
+	if rw.head == nil {
+		return rw.log.unlistSegments(rw.old)
+	}
+	return rw.log.unlist(func(_ segmentFile, next cluster.Offset) bool { return next <= rw.next })
 }
 
 // sourcesUnchanged reports whether the log still has the segments that the rewrite began with.
@@ -323,6 +331,9 @@ func (rw *Rewrite) Publish() error {
 		if err := segment.RenameFiles(l.location, s.Base(), segment.SwapSuffix, ""); err != nil {
 			return l.fail("rewrite: name the new segment", err)
 		}
+	}
+	if rw.head != nil {
+		l.forgetHeadBelow(rw.next)
 	}
 	segs := l.segments.Load().list
 	i := slices.IndexFunc(segs, func(s *segment.Segment) bool { return s.Base() >= rw.firstReplacedOffset() })

@@ -48,6 +48,9 @@ func (v *SealedView) EndAt(next cluster.Offset) error {
 	return err
 }
 
+// Removed reports whether the segment has left the log, or has been rewritten, since the view was opened.
+func (v *SealedView) Removed() bool { return len(v.segs) > 0 && v.segs[len(v.segs)-1].Removed() }
+
 // Release drops the view's reference to the .log file. Idempotent.
 func (v *SealedView) Release() { v.release.Do(v.Handle.Release) }
 
@@ -111,4 +114,10 @@ func (v *SealedView) loadIndexes(seg *segment.Segment) (err error) {
 	}
 	v.TimeIndex, err = seg.TimeIndex()
 	return err
+}
+
+// DataEnd returns the end of the last batch of the sealed segment that contains o.
+func (l *Log) DataEnd(o cluster.Offset) cluster.Offset {
+	s := l.segments.Load()
+	return s.list[s.indexOf(o)].DataEnd()
 }

@@ -192,7 +192,7 @@ func (s *Segment) scanForEndOffset(last OffsetEntry, st *state) (cluster.Offset,
 	return w.h.Next, errors.Join(err, f.Close())
 }
 
-// DataEnd returns the end offset of the last batch in a segment opened by OpenSealed. It is less than Next if an offset
+// DataEnd returns the end offset of the last batch in a sealed segment. It is less than Next if an offset
 // gap precedes the next segment.
 func (s *Segment) DataEnd() cluster.Offset { return s.state().dataEnd }
 

@@ -104,7 +104,7 @@ type state struct {
 	bytes  int64
 	next   cluster.Offset
 	last   lastBatch
-	// dataEnd is one past the last offset that OpenSealed found.
+	// dataEnd is one past the last batch of a sealed segment.
 	dataEnd cluster.Offset
 
 	maxTimestamp         int64
@@ -552,7 +552,7 @@ func (s *Segment) Seal(next cluster.Offset) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.sealed = true
-	s.mu.next = next
+	s.mu.dataEnd, s.mu.next = s.mu.next, next
 	s.mu.txnSum = txnIndexChecksum(s.mu.txns)
 	s.mu.index, s.mu.timeIndex, s.mu.txns = nil, nil, nil
 	return nil
