@@ -41,6 +41,8 @@ var tierRemedies = map[finding.Code]string{
 	codeCompactionFails: retriedRemedy,
 	codeErasureOverdue: "End what compaction waits for. " +
 		"If it only runs too slowly, raise log.cleaner.threads or log.cleaner.io.max.bytes.per.second.",
+	report.CodeStaysTail: "Mend what the reason names, and the replica copies its whole log from the store by itself. " +
+		"If the topic should keep only tails, give it a limit in local.retention.bytes.",
 	report.CodeAttachmentWaits: "Check that the source cluster still uploads, and that the brokers can read remote.attach.url. " +
 		"If the source has deleted or replaced the topic, attach it again with `strandline tier attach`.",
 	report.CodeCredentialsLeftOut: "Give every broker's file the same remote.backup.credentials.enable, " +

@@ -45,6 +45,7 @@ func TestWhateverTierStatusWarnsOfIsPassedOn(t *testing.T) {
 		"tiering-is-paused [] []":      {Holds: report.Holds{{Hold: hold.Hold{Code: "any"}}}},
 		"tiering-error [] [t]":         row(report.TierPartition{LastError: "denied"}),
 		"attached-topic-waits [] [t]":  row(report.TierPartition{Attachment: &report.Attachment{Waiting: "behind"}}),
+		"log-is-not-whole [] [t]":      row(report.TierPartition{Tails: []report.Tail{{Broker: 2}}}),
 		"compaction-error [] [t]":      compaction(report.TierCompaction{Failure: &report.CompactionFailure{}}),
 		"erasure-is-overdue [] [t]":    compaction(report.TierCompaction{OverdueSeconds: 1}),
 		"transaction-holds-uploads [] [t]": row(report.TierPartition{
@@ -55,6 +56,16 @@ func TestWhateverTierStatusWarnsOfIsPassedOn(t *testing.T) {
 		facts.Tier = &status
 		require.Equal(t, "warning "+want, summary(Examine(facts, nil)))
 	}
+}
+
+func TestEachTailIsNamedWithItsReason(t *testing.T) {
+	facts := sound(3)
+	facts.Tier = &report.Tier{Partitions: []report.TierPartition{
+		{Topic: "t", Partition: 4, Tails: []report.Tail{{Broker: 1, Reason: "of this"}, {Broker: 3, Reason: "of that"}}},
+	}}
+	require.Equal(t,
+		[]string{"t-4: broker 1 has only a tail, because of this", "t-4: broker 3 has only a tail, because of that"},
+		Examine(facts, nil).Findings[0].Details)
 }
 
 func TestAnOutageOfTheStoreIsOneFinding(t *testing.T) {

@@ -9,6 +9,9 @@ import (
 	"strandline/tiering/billing"
 )
 
+// CodeStaysTail is the code of a TierPartition's Tails.
+const CodeStaysTail finding.Code = "log-is-not-whole"
+
 // TierHealthPath serves a Tier without costs and traffic, for `doctor`. Unlike TierPath, it needs no admin listener on
 // a lone broker.
 const TierHealthPath = "/tier/health"
@@ -155,6 +158,8 @@ type TierPartition struct {
 	LeaderMissing bool `json:"leaderMissing,omitempty"`
 
 	Reads
+	// Tails has the replicas that should have a whole log, and do not get one.
+	Tails []Tail `json:"tails,omitempty"`
 
 	OpenTransaction *OpenTransaction `json:"openTransaction,omitempty"`
 	TierCompaction  *TierCompaction  `json:"tierCompaction,omitempty"`
@@ -167,6 +172,12 @@ type Reads struct {
 	WholeLog bool `json:"wholeLog,omitempty"`
 	// NeedsStore says that some offsets are served only from the store.
 	NeedsStore bool `json:"readsNeedStore,omitempty"`
+}
+
+// Tail says why a broker's replica does not copy its head from the store.
+type Tail struct {
+	Broker cluster.BrokerID `json:"broker"`
+	Reason string           `json:"reason"`
 }
 
 // Attachment describes a partition that is served from another cluster's object store, its source.

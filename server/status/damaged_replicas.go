@@ -49,7 +49,7 @@ func damageRemedy(d replicas.DamageReport) string {
 	}
 	if d.Costs.BackedUp && len(d.Others.InSync) > 0 {
 		return text + "Give up no records. A sound replica keeps the whole log: " + promotionSteps +
-			". If no replica is sound, the store has a copy, and reads will need it from then on: " +
+			". If no replica is sound, the store has a copy, from which the log grows back: " +
 			"run `strandline tier verify`, and make this the only replica with " + soleReplicaSteps(d) +
 			". Once the status is healthy, add the other replicas back"
 	}

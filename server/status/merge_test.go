@@ -41,6 +41,17 @@ func TestATierRowHasTheErrorsOfAllReplicas(t *testing.T) {
 	require.True(t, row.LeaderMissing)
 }
 
+func TestAPartitionListsTheTailsOfAllReplicas(t *testing.T) {
+	tails := []report.Tail{{Broker: 2, Reason: "of topic secret"}, {Broker: 3, Reason: "no room"}}
+	row := mergeTierRows(&image.Partition{Leader: 1}, []report.TierPartition{
+		{ReportedBy: 1}, {ReportedBy: 2, Tails: tails[:1]}, {ReportedBy: 3, Tails: tails[1:]},
+	})
+	require.Equal(t, tails, row.Tails)
+
+	redacted := redactTier(func(string) bool { return false }, report.Tier{Partitions: []report.TierPartition{row}})
+	require.NotContains(t, redacted.Partitions[0].Tails[0].Reason, "secret")
+}
+
 func TestTheStoreIsInOrderOnlyForAllBrokers(t *testing.T) {
 	cache := report.Cache{Bytes: 1, LimitBytes: 10}
 	good := report.Tier{Store: report.Store{OK: true, WarningFindings: findingsOf("any", "w")}, Cache: cache}

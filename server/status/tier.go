@@ -2,11 +2,13 @@ package status
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"strandline/admin/report"
+	"strandline/broker/partition"
 	"strandline/internal/cluster"
 	"strandline/internal/finding"
 	"strandline/tiering/archive"
@@ -88,6 +90,9 @@ func (r *Reporter) localTierStatus(topic cluster.TopicID) report.Tier {
 			o.SealsBy = r.sealDeadline(&o)
 			_, waiting := r.Parts.CopyLimit.State()
 			t.Upload = predictUpload(o, uploadError.Text != "" || !store.OK, waiting > 0, now)
+			if o.StaysTail != nil {
+				t.Tails = []report.Tail{{Broker: r.Self, Reason: tailReason(o.StaysTail)}}
+			}
 		}
 		sweepError := r.updated(sweeping[s.Partition])
 		t.LastErrorFindings = appendDistinct(nil, uploadError, sweepError, bad[partitionKey{t.Topic, t.Partition}])
@@ -188,4 +193,11 @@ func addGuardProblem(s *report.Store, problem finding.Finding) {
 	})
 	s.OK = false
 	s.LastErrorFindings = slices.Insert(others, 0, problem)
+}
+
+func tailReason(err error) string {
+	if errors.Is(err, partition.ErrRemote) || errors.Is(err, partition.ErrRemoteTimeout) {
+		return "the store cannot be read: " + location.Describe(err).Text
+	}
+	return err.Error()
 }
