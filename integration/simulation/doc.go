@@ -114,6 +114,13 @@
 // objects. A run of three or more seeds fails if it did too few rewrites, purges or
 // imports.
 //
+// TestWholeLogs takes the store down until a table is compacted past the tier's end. Leaders change and a replica is
+// replaced, in the outage and while the uploads catch up. A local limit makes tails, which must grow back among faults.
+// Every second seed then loses all machines, once the uploads have caught up, and is recovered.
+//
+//   - Every replica becomes whole, also in the recovered cluster. It then gives the map of the uncompacted log while
+//     the store is down.
+//
 // # Bucket topics
 //
 // TestBuckets puts the nodes into three zones. Every fifth seed compacts its topics in the

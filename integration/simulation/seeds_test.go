@@ -65,6 +65,9 @@ func TestTables(t *testing.T) {
 	})
 }
 
+// TestWholeLogs compacts a table while the store is down, and has its tails grow back, also after a total loss.
+func TestWholeLogs(t *testing.T) { runSeeds(t, 2, 100, chaos.NewRegrowthPlan) }
+
 // TestBuckets runs bucket topics in three zones. Each seed must end with bundles and references in use.
 func TestBuckets(t *testing.T) {
 	results := runSeeds(t, 4, 200, chaos.NewBucketPlan)

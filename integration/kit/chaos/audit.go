@@ -23,6 +23,11 @@ func (r *run) audit() {
 		r.awaitTransactions()
 	}
 	r.drainQueues()
+	if r.plan.Regrows && !r.stuck {
+		for _, scan := range r.scanWholeLogs() {
+			r.history.Add(scan)
+		}
+	}
 	for _, p := range r.partitions {
 		w := &worker{client: r.admin, run: r, p: p, rng: r.plan.rand(9)}
 		w.awaitErasure()

@@ -104,8 +104,15 @@ func (r *run) loseAll(cluster Losable) (stored []history.Event) {
 	r.startWorkload(ctx)
 	e := episode{r, r.plan.rand(12), r.partitions[1]}
 	for i := 0; i < r.plan.Episodes && r.awaitWrites(); i++ {
+		if r.plan.Regrows {
+			r.runEpisode(e.rng)
+			continue
+		}
 		e.mix()
 		r.heal(e.rng)
+	}
+	if r.plan.Regrows && r.settle() {
+		r.awaitBacklog(stop)
 	}
 	r.await("waiting for uploads and a rewrite", func() error {
 		time.Sleep(upTo(e.rng, time.Second))
@@ -175,6 +182,7 @@ func (r *run) auditRecovered(stored []history.Event, recorder *history.Recorder)
 		recorder.Add(e)
 	}
 	ends := map[*partition]int64{}
+	var table history.Event // the offsets of the table that the lost cluster wrote
 	for _, p := range r.partitions {
 		w := &worker{client: r.admin, run: r, p: p}
 		r.await("reading "+p.name, func() error {
@@ -207,8 +215,16 @@ func (r *run) auditRecovered(stored []history.Event, recorder *history.Recorder)
 				}
 			}
 			recorder.Add(all)
+			if p.table {
+				table = all
+			}
 			return nil
 		})
+	}
+	if r.plan.Regrows {
+		for _, scan := range r.scanWholeLogs() {
+			recorder.Add(scan.Within(table))
+		}
 	}
 	r.writeAfterRecovery(ends)
 }

@@ -37,6 +37,8 @@ type Plan struct {
 	Tables bool
 	// WholeLogs has the replicas of tables keep and compact their logs, instead of following the floor.
 	WholeLogs bool
+	// Regrows leaves one table. Its episodes take the store down, and make tails that must become whole again.
+	Regrows bool
 	// Buckets puts nodes and clients into zones, and makes bucket topics. It needs a BucketCluster.
 	Buckets bool
 	// Queues adds share groups, their consumers, and a topic for their dead letters.
@@ -190,6 +192,9 @@ func (p Plan) topics() []topic {
 	}
 	if p.Lost {
 		return p.lostTopics()
+	}
+	if p.Regrows {
+		return p.tables()[:2]
 	}
 	if p.Tables {
 		return p.tables()

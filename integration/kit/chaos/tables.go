@@ -323,7 +323,7 @@ func (e episode) switchInTrouble() {
 	}
 }
 
-func (p Plan) importsUnevenly() bool { return p.Tables && p.Seed%3 == 2 }
+func (p Plan) importsUnevenly() bool { return p.Tables && !p.Regrows && p.Seed%3 == 2 }
 
 // importUnevenly tiers a table whose replicas differ: one still has values whose tombstones
 // the others have removed. The leader changes during the first uploads.

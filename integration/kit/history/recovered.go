@@ -12,7 +12,9 @@ func (e Event) Within(other Event) Event {
 
 // checkRecovered compares a recovered log with what the store had. Outside that range the
 // log may have gaps: a deletion leaves one before it, and an unfinished upload one after it.
+// A whole log grows back without the records of aborted transactions.
 func (c *checker) checkRecovered() {
+	wholeLogs := len(c.of(WholeLogs)) > 0
 	for _, got := range c.of(Recovered) {
 		for _, stored := range c.of(Stored) {
 			c.checkSequence(got.Within(stored))
@@ -21,6 +23,9 @@ func (c *checker) checkRecovered() {
 					got.Offset, got.End, stored.Offset, stored.End)
 			}
 			for _, want := range stored.Records {
+				if wholeLogs && want.Marker == "" && !c.ledger.counts(want) {
+					continue
+				}
 				if i, ok := search(got.Records, want.Offset); want.Offset >= stored.Offset && (!ok || got.Records[i] != want) {
 					c.fail(StoreReturns, "%s lacks %v", source(got), want)
 				}
