@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/integration/kit/images"
 	"strandline/metadata/command"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
@@ -30,13 +31,7 @@ func afterStarts(t *testing.T, starts ...config.Broker) *image.Image {
 }
 
 func imageOf(t *testing.T, records ...command.Record) *image.Image {
-	img, _, err := image.Empty().Apply(image.Position{Index: 1, Term: 1}, command.Command{
-		Level:           1,
-		ControllerEpoch: 1,
-		Records:         append([]command.Record{command.ControllerStarted{Node: 1}}, records...),
-	})
-	require.NoError(t, err)
-	return img
+	return images.Of(t, append([]command.Record{command.ControllerStarted{Node: 1}}, records...)...)
 }
 
 func TestInheritedClosedRecordsStayOnLoopback(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/partition"
+	"strandline/integration/kit/images"
 	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/metadata/command"
@@ -39,23 +40,17 @@ type broker struct {
 func newBroker(t *testing.T, leader cluster.BrokerID, isr ...cluster.BrokerID) (*broker, HandoverConfig) {
 	b := &broker{quorumLost: make(chan struct{}), led: make(chan struct{})}
 	id := b.TopicPartition().Topic
-	var err error
-	b.img, _, err = image.Empty().Apply(image.Position{Index: 1, Term: 1}, command.Command{
-		Level:           1,
-		ControllerEpoch: 1,
-		Records: []command.Record{
-			command.ControllerStarted{Node: 2},
-			command.BrokerRegistered{ID: 2},
-			command.BrokerState{ID: 2, Epoch: 1},
-			command.TopicCreated{ID: id, Name: "t", Partitions: 1},
-			command.PartitionsAdded{
-				Topic:      id,
-				Total:      1,
-				Partitions: []command.NewPartition{{Leader: leader, Replicas: []cluster.BrokerID{1, 2}, ISR: isr}},
-			},
+	b.img = images.Of(t,
+		command.ControllerStarted{Node: 2},
+		command.BrokerRegistered{ID: 2},
+		command.BrokerState{ID: 2, Epoch: 1},
+		command.TopicCreated{ID: id, Name: "t", Partitions: 1},
+		command.PartitionsAdded{
+			Topic:      id,
+			Total:      1,
+			Partitions: []command.NewPartition{{Leader: leader, Replicas: []cluster.BrokerID{1, 2}, ISR: isr}},
 		},
-	})
-	require.NoError(t, err)
+	)
 	return b, HandoverConfig{
 		Self:     1,
 		Metadata: b,

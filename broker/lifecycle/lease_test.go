@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/integration/kit/images"
 	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/metadata/command"
@@ -80,22 +81,17 @@ func withFeaturesAndLease(
 	on := func(ids ...cluster.BrokerID) command.NewPartition {
 		return command.NewPartition{Leader: ids[0], Replicas: ids, ISR: ids, Dirs: make([]cluster.DirectoryID, len(ids))}
 	}
-	img, _, err := image.Empty().Apply(image.Position{Index: 1, Term: 1}, command.Command{
-		Level:           1,
-		ControllerEpoch: 1,
-		Records: []command.Record{
-			command.ControllerStarted{Node: 2},
-			command.BrokerRegistered{ID: 2},
-			command.BrokerState{ID: 2, Epoch: 1},
-			command.TopicCreated{ID: replicated.Topic, Name: "t", Partitions: 3},
-			command.PartitionsAdded{
-				Topic:      replicated.Topic,
-				Total:      3,
-				Partitions: []command.NewPartition{on(1, 2, 3), on(1), on(2, 1)},
-			},
+	img := images.Of(t,
+		command.ControllerStarted{Node: 2},
+		command.BrokerRegistered{ID: 2},
+		command.BrokerState{ID: 2, Epoch: 1},
+		command.TopicCreated{ID: replicated.Topic, Name: "t", Partitions: 3},
+		command.PartitionsAdded{
+			Topic:      replicated.Topic,
+			Total:      3,
+			Partitions: []command.NewPartition{on(1, 2, 3), on(1), on(2, 1)},
 		},
-	})
-	require.NoError(t, err)
+	)
 	synctest.Test(t, func(t *testing.T) {
 		c := &fakeCluster{img: img, elected: make(chan struct{}), failed: make(chan error, 1)}
 		l := Start(Config{

@@ -15,6 +15,7 @@ import (
 	"strandline/broker/storage/locallog"
 	"strandline/broker/txn"
 	"strandline/broker/txnroute"
+	"strandline/integration/kit/images"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/internal/disk/disktest"
@@ -71,21 +72,16 @@ func bubbleOn(t *testing.T, fs disk.FS, dir string, run func(t *testing.T, k *ki
 		k := &kit{t: t, gate: make(chan struct{}, 1)}
 		now := func() time.Time { return time.Now().Add(time.Duration(k.skew.Load())).Round(0) }
 		tp, one := cluster.TopicPartition{Topic: cluster.NewTopicID()}, []cluster.BrokerID{1}
-		img, _, err := image.Empty().Apply(image.Position{Index: 1, Term: 1}, command.Command{
-			Level:           command.Level,
-			ControllerEpoch: 1,
-			Records: append([]command.Record{
-				command.ControllerStarted{Node: 1},
-				command.ClusterCreated{ClusterID: "c"},
-				command.TopicCreated{ID: tp.Topic, Name: txn.Topic, Partitions: 1},
-				command.PartitionsAdded{
-					Topic:      tp.Topic,
-					Total:      1,
-					Partitions: []command.NewPartition{{Leader: 1, Replicas: one, ISR: one}},
-				},
-			}, image.Empty().BaseLevelRecords()...),
-		})
-		require.NoError(t, err)
+		img := images.Of(t, append([]command.Record{
+			command.ControllerStarted{Node: 1},
+			command.ClusterCreated{ClusterID: "c"},
+			command.TopicCreated{ID: tp.Topic, Name: txn.Topic, Partitions: 1},
+			command.PartitionsAdded{
+				Topic:      tp.Topic,
+				Total:      1,
+				Partitions: []command.NewPartition{{Leader: 1, Replicas: one, ISR: one}},
+			},
+		}, image.Empty().BaseLevelRecords()...)...)
 		k.image.Store(img)
 		views, err := coordruntime.OpenViews(coordruntime.ViewsConfig{FS: fs, Dir: dir + "/views"})
 		require.NoError(t, err)

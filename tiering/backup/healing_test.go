@@ -10,6 +10,7 @@ import (
 
 	"strandline/broker/group"
 	"strandline/broker/partition"
+	"strandline/integration/kit/images"
 	"strandline/internal/cluster"
 	"strandline/internal/expiry/expirytest"
 	"strandline/metadata/command"
@@ -41,23 +42,17 @@ func (*healingWorld) Status() partition.Status {
 }
 
 func imageWithTopic(t *testing.T, id cluster.TopicID) *image.Image {
-	img, _, err := image.Empty().Apply(image.Position{Index: 1, Term: 1}, command.Command{
-		Level:           image.Empty().Level(),
-		ControllerEpoch: 1,
-		Records: []command.Record{
-			command.ControllerStarted{Node: 1},
-			command.ClusterCreated{ClusterID: "c"},
-			command.TopicCreated{ID: id, Name: "t", Partitions: 1},
-			command.PartitionsAdded{Topic: id, Total: 1, Partitions: []command.NewPartition{{
-				Leader:   1,
-				Replicas: []cluster.BrokerID{1},
-				ISR:      []cluster.BrokerID{1},
-				Dirs:     make([]cluster.DirectoryID, 1),
-			}}},
-		},
-	})
-	require.NoError(t, err)
-	return img
+	return images.Of(t,
+		command.ControllerStarted{Node: 1},
+		command.ClusterCreated{ClusterID: "c"},
+		command.TopicCreated{ID: id, Name: "t", Partitions: 1},
+		command.PartitionsAdded{Topic: id, Total: 1, Partitions: []command.NewPartition{{
+			Leader:   1,
+			Replicas: []cluster.BrokerID{1},
+			ISR:      []cluster.BrokerID{1},
+			Dirs:     make([]cluster.DirectoryID, 1),
+		}}},
+	)
 }
 
 func newHealingWorld(t *testing.T) *healingWorld {

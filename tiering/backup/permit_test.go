@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/integration/kit/images"
 	"strandline/internal/expiry/expirytest"
 	"strandline/internal/hold"
 	"strandline/metadata/command"
@@ -16,24 +17,6 @@ import (
 	"strandline/metadata/request"
 	"strandline/tiering/location"
 )
-
-func imageWith(t *testing.T, records ...command.Record) *image.Image {
-	img, _, err := image.Empty().Apply(image.Position{Index: 1, Term: 1}, command.Command{
-		Level:           command.Level,
-		ControllerEpoch: 1,
-		Records:         []command.Record{command.ControllerStarted{Node: 1}},
-	})
-	require.NoError(t, err)
-	records = append(image.Empty().BaseLevelRecords(), records...)
-	img, _, err = img.Apply(image.Position{Index: 2, Term: 1}, command.Command{
-		Level:           command.Level,
-		ControllerEpoch: 1,
-		Sequence:        1,
-		Records:         records,
-	})
-	require.NoError(t, err)
-	return img
-}
 
 // permits is a Gate and a Guard with fixed answers.
 type permits struct {
@@ -67,7 +50,7 @@ func TestABackupIsWantedInAStoreThatIsUsedOrNamed(t *testing.T) {
 
 func TestOnlyAClustersBrokerAsksTheGate(t *testing.T) {
 	no, ctx := errors.New("no"), t.Context()
-	lone, clustered := image.Empty(), imageWith(t, command.NodeRegistered{Node: request.Node{ID: 1}})
+	lone, clustered := image.Empty(), images.With(t, command.NodeRegistered{Node: request.Node{ID: 1}})
 	require.NoError(t, permits{upload: no, sweep: no}.keeper(lone, "").confirmMayWrite(ctx))
 	require.ErrorIs(t, permits{problem: no}.keeper(lone, "").confirmMayWrite(ctx), no)
 	require.NoError(t, permits{}.keeper(clustered, "").confirmMayWrite(ctx))

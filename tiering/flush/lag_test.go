@@ -8,6 +8,7 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/broker/storage/locallog"
+	"strandline/integration/kit/images"
 	"strandline/internal/cluster"
 	"strandline/metadata/command"
 	"strandline/metadata/config"
@@ -70,21 +71,15 @@ func TestOnlyTheStatusCountsRecordsFromAnOpenTransactionOn(t *testing.T) {
 }
 
 func imageWithTopic(t *testing.T, id cluster.TopicID) *image.Image {
-	img, _, err := image.Empty().Apply(image.Position{Index: 1, Term: 1}, command.Command{
-		Level:           image.Empty().Level(),
-		ControllerEpoch: 1,
-		Records: []command.Record{
-			command.ControllerStarted{Node: 1},
-			command.ClusterCreated{ClusterID: "c"},
-			command.TopicCreated{ID: id, Name: "t", Partitions: 1},
-			command.PartitionsAdded{Topic: id, Total: 1, Partitions: []command.NewPartition{{
-				Leader:   1,
-				Replicas: []cluster.BrokerID{1},
-				ISR:      []cluster.BrokerID{1},
-				Dirs:     make([]cluster.DirectoryID, 1),
-			}}},
-		},
-	})
-	require.NoError(t, err)
-	return img
+	return images.Of(t,
+		command.ControllerStarted{Node: 1},
+		command.ClusterCreated{ClusterID: "c"},
+		command.TopicCreated{ID: id, Name: "t", Partitions: 1},
+		command.PartitionsAdded{Topic: id, Total: 1, Partitions: []command.NewPartition{{
+			Leader:   1,
+			Replicas: []cluster.BrokerID{1},
+			ISR:      []cluster.BrokerID{1},
+			Dirs:     make([]cluster.DirectoryID, 1),
+		}}},
+	)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/integration/kit/images"
 	"strandline/internal/cluster"
 	"strandline/internal/expiry/expirytest"
 	"strandline/internal/hold"
@@ -31,13 +32,7 @@ func imageWithTopic(t *testing.T, id cluster.TopicID, more ...command.Record) *i
 		command.TopicCreated{ID: id, Name: "t", Partitions: 1, CreatedMs: 1},
 		command.PartitionsAdded{Topic: id, Total: 1, Partitions: []command.NewPartition{partition}},
 	}
-	img, _, err := image.Empty().Apply(image.Position{Index: 1, Term: 1}, command.Command{
-		Level:           image.Empty().Level(),
-		ControllerEpoch: 1,
-		Records:         append(records, more...),
-	})
-	require.NoError(t, err)
-	return img
+	return images.Of(t, append(records, more...)...)
 }
 
 func TestTheManifestOfAnImportIsDueOnlyAfterItsLastObject(t *testing.T) {

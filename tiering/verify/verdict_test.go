@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/integration/kit/images"
 	"strandline/integration/kit/memnet"
 	"strandline/internal/cluster"
 	"strandline/internal/peer"
@@ -17,27 +18,10 @@ import (
 	"strandline/tiering/remotelog"
 )
 
-func imageWith(t *testing.T, records ...command.Record) *image.Image {
-	img, _, err := image.Empty().Apply(image.Position{Index: 1, Term: 1}, command.Command{
-		Level:           command.Level,
-		ControllerEpoch: 1,
-		Records:         []command.Record{command.ControllerStarted{Node: 1}},
-	})
-	require.NoError(t, err)
-	img, _, err = img.Apply(image.Position{Index: 2, Term: 1}, command.Command{
-		Level:           command.Level,
-		ControllerEpoch: 1,
-		Sequence:        1,
-		Records:         records,
-	})
-	require.NoError(t, err)
-	return img
-}
-
 // Y4
 func TestAVerdictReachesTheBrokersThatAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		img := imageWith(t, command.BrokerRegistered{ID: 1}, command.BrokerRegistered{ID: 2},
+		img := images.With(t, command.BrokerRegistered{ID: 1}, command.BrokerRegistered{ID: 2},
 			command.BrokerRegistered{ID: 3})
 		network := memnet.New()
 		told := make(chan remotelog.VerifyResult, 2)

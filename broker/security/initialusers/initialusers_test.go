@@ -9,30 +9,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/integration/kit/images"
 	"strandline/metadata/access"
 	"strandline/metadata/command"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
 )
-
-func imageWith(t *testing.T, records ...command.Record) *image.Image {
-	img, _, err := image.Empty().Apply(image.Position{Index: 1, Term: 1}, command.Command{
-		Level:           command.Level,
-		ControllerEpoch: 1,
-		Records:         []command.Record{command.ControllerStarted{Node: 1}},
-	})
-	require.NoError(t, err)
-	records = append(image.Empty().BaseLevelRecords(), records...)
-	img, _, err = img.Apply(image.Position{Index: 2, Term: 1}, command.Command{
-		Level:           command.Level,
-		ControllerEpoch: 1,
-		Sequence:        1,
-		Records:         records,
-	})
-	require.NoError(t, err)
-	return img
-}
 
 // controller is a fake metadata node. Catching up replaces img with latest.
 type controller struct {
@@ -78,7 +61,7 @@ func TestTheFileIsNeededOnlyUntilTheClusterHasItsUsers(t *testing.T) {
 	c := &controller{img: image.Empty(), latest: image.Empty()}
 	require.EqualError(t, SubmitOnce(t.Context(), c, file, logger), config.InitialUsersKey+"=users: no such file")
 	require.NoError(t, SubmitOnce(t.Context(), c, File{}, logger))
-	c.latest = imageWith(t, command.AccessChanged{Rows: []access.Row{access.SeededRow()}})
+	c.latest = images.With(t, command.AccessChanged{Rows: []access.Row{access.SeededRow()}})
 	require.NoError(t, SubmitOnce(t.Context(), c, file, logger), "only the controller knew")
 	require.Empty(t, c.offered)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/security/membership"
+	"strandline/integration/kit/images"
 	"strandline/integration/kit/memnet"
 	"strandline/internal/cluster"
 	"strandline/internal/peer"
@@ -32,13 +33,7 @@ func twoBrokers(t *testing.T, second *config.Broker) *Relay {
 			Listeners: []request.Listener{{Name: "CLIENT", Host: fmt.Sprintf("broker%d.invalid", id+1), Port: 1}},
 		})
 	}
-	img, _, err := image.Empty().Apply(image.Position{Index: 1, Term: 1}, command.Command{
-		Level:           command.Level,
-		ControllerEpoch: 1,
-		TimeMs:          1,
-		Records:         records,
-	})
-	require.NoError(t, err)
+	img := images.Of(t, records...)
 	host := memnet.New().Host("host")
 	socket, err := host.Listen(":0")
 	require.NoError(t, err)

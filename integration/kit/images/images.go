@@ -27,6 +27,20 @@ func New(t testing.TB) *Builder {
 	return b
 }
 
+// Of returns the image after a first command with exactly these records.
+func Of(t testing.TB, records ...command.Record) *image.Image {
+	b := &Builder{t: t, img: image.Empty()}
+	b.Apply(records...)
+	return b.Image()
+}
+
+// With returns New's cluster after one more command.
+func With(t testing.TB, records ...command.Record) *image.Image {
+	b := New(t)
+	b.Apply(records...)
+	return b.Image()
+}
+
 // Image returns the latest image.
 func (b *Builder) Image() *image.Image {
 	b.mu.Lock()
