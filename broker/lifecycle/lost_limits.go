@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"maps"
 	"slices"
 
 	"strandline/internal/cluster"
@@ -71,19 +72,11 @@ func lostLine(key config.DeletingKey, before, after map[string]string) (line str
 	return line
 }
 
-// keepsLess reports whether a topic's value of a key falls, and its cleanup policy then deletes more.
+// keepsLess reports whether a topic loses records that it would keep if the file set key to its earlier value.
 func keepsLess(key config.DeletingKey, before, after config.Layers) bool {
-	if !after.Limit(key, cluster.NoBroker).KeepsLess(before.Limit(key, cluster.NoBroker)) {
-		return false
-	}
-	topic := config.EffectiveTopic(after)
-	switch key {
-	case config.PolicyLimit:
-		limited := topic.RetentionTime != config.Forever || topic.RetentionBytes != config.Unlimited
-		return limited || topic.CleanupPolicy.Compact()
-	case config.CompactionLagLimit, config.TombstoneLimit:
-		return topic.CleanupPolicy.Compact()
-	default:
-		return topic.CleanupPolicy.Delete()
-	}
+	mended := after
+	mended.Static = map[string]string{}
+	maps.Copy(mended.Static, after.Static)
+	mended.Static[key.BrokerKey] = before.Limit(key, cluster.NoBroker).Text()
+	return len(config.EffectiveRetention(mended).Losses(config.EffectiveRetention(after))) > 0
 }
