@@ -1,11 +1,11 @@
 package cluster
 
 import (
-	"fmt"
 	"strings"
 
 	"strandline/admin/output"
 	"strandline/admin/report"
+	"strandline/internal/textfile"
 )
 
 // NeedAllReplicasRemedy is the advice for topics whose min ISR equals their number of replicas. A min ISR of 1 would
@@ -29,7 +29,7 @@ func NeedAllReplicasText(s *report.TopicSample) string {
 	}
 	text += ": " + strings.Join(s.Topics, ", ")
 	if more := s.Count - len(s.Topics); more > 0 {
-		text += fmt.Sprintf(" and %d more", more)
+		text += " " + textfile.AndMore(more)
 	}
 	return text + "."
 }

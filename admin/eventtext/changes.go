@@ -8,6 +8,7 @@ import (
 
 	"strandline/admin/output"
 	"strandline/admin/report"
+	"strandline/internal/textfile"
 )
 
 // changeSentence says who did what.
@@ -149,8 +150,8 @@ var partitionWords = strings.NewReplacer(
 // partitionsText shortens an item such as "partition t-0 below offset 5; partition t-1 below offset 7; and 9 more".
 func partitionsText(item string) string {
 	parts := strings.Split(item, "; ")
-	var more int
-	if _, err := fmt.Sscanf(parts[len(parts)-1], "and %d more", &more); err == nil {
+	more, isShortened := textfile.ParseAndMore(parts[len(parts)-1])
+	if isShortened {
 		parts = parts[:len(parts)-1]
 	}
 	if len(parts) > shownPartitions {

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/security/audit"
+	"strandline/internal/textfile"
 )
 
 // changeLines collects the audit lines of one request. It leaves out the items that changed nothing.
@@ -79,7 +80,7 @@ func (h *Handler) writeChangeLines(c call, lines *changeLines) {
 		change.ClientID = string(c.ClientID)
 		change.Result = strings.Join(line.results, ",")
 		if line.moreItems > 0 {
-			change.Item += fmt.Sprintf("; and %d more", line.moreItems)
+			change.Item += "; " + textfile.AndMore(line.moreItems)
 		}
 		h.cfg.Audit.Change(rights.Caller, change)
 	}

@@ -24,3 +24,16 @@ func TestANameCannotPassForALineOrACommand(t *testing.T) {
 	}
 	require.Equal(t, `$'\x60a\x60\\'`, ShellQuote("`a`\\"))
 }
+
+func TestFirstItemsCountsTheOthers(t *testing.T) {
+	items := []string{"a", "b", "c", "d"}
+	require.Equal(t, items, FirstItems(items, 4))
+	require.Equal(t, []string{"a", "b", "and 2 more"}, FirstItems(items, 2))
+	require.Equal(t, "c", items[2])
+
+	n, ok := ParseAndMore(AndMore(1200))
+	require.True(t, ok)
+	require.Equal(t, 1200, n)
+	_, ok = ParseAndMore("and then more")
+	require.False(t, ok)
+}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"strandline/internal/cluster"
+	"strandline/internal/textfile"
 	"strandline/metadata/image"
 	"strandline/metadata/placement"
 	"strandline/metadata/request"
@@ -35,13 +36,10 @@ func (g Gap) String() string {
 func DescribeGaps(gaps []Gap) string {
 	const most = 4
 	var texts []string
-	for _, g := range gaps[:min(len(gaps), most)] {
+	for _, g := range gaps {
 		texts = append(texts, g.String())
 	}
-	if len(gaps) > most {
-		texts = append(texts, fmt.Sprintf("and %d more", len(gaps)-most))
-	}
-	return strings.Join(texts, "; ")
+	return strings.Join(textfile.FirstItems(texts, most), "; ")
 }
 
 // Survey is an image with one set of figures.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"strandline/internal/cluster"
+	"strandline/internal/textfile"
 	"strandline/metadata/image"
 	"strandline/metadata/placement"
 	"strandline/metadata/request"
@@ -81,7 +82,7 @@ func (w waitReason) namesText() string {
 	}
 	text := ": " + strings.Join(w.names, ", ")
 	if more := int(w.Partitions) - len(w.names); more > 0 {
-		text += fmt.Sprintf(" and %d more", more)
+		text += " " + textfile.AndMore(more)
 	}
 	return text
 }

@@ -76,7 +76,7 @@ func printForcedRetention(out io.Writer, topics []force.TopicRetention) {
 	}
 	_ = w.Flush() // out is in memory
 	if more := len(topics) - forcePlanNamesMax; more > 0 {
-		fmt.Fprintf(out, "and %d more, whose retention is no shorter; -o json lists all\n", more)
+		fmt.Fprintf(out, "%s, whose retention is no shorter; -o json lists all\n", textfile.AndMore(more))
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"strandline/admin/output"
 	"strandline/admin/report"
 	"strandline/admin/usage"
+	"strandline/internal/textfile"
 )
 
 func newRebalance(c *client.Flags) *cobra.Command {
@@ -247,7 +248,7 @@ func printMoves(w io.Writer, p *report.RebalancePlan) {
 			output.IDList(m.To), output.SizeText(m.Bytes), m.Reason)
 	}
 	if more := len(p.Moves) - maxListedPartitions; more > 0 {
-		fmt.Fprintf(w, "and %d more; -o json lists all\n", more)
+		fmt.Fprintf(w, "%s; -o json lists all\n", textfile.AndMore(more))
 	}
 	fmt.Fprintf(w, "\nThe plan moves %s and copies %s:\n",
 		output.Pluralize(int64(len(p.Moves)), "partition"), output.SizeText(p.Bytes))

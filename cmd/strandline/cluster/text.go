@@ -12,6 +12,7 @@ import (
 	"strandline/admin/output"
 	"strandline/admin/report"
 	"strandline/internal/cluster"
+	"strandline/internal/textfile"
 )
 
 // maxListedPartitions limits how many degraded or moving partitions the text output lists. Offline partitions are all
@@ -185,7 +186,7 @@ func printDegraded(w io.Writer, partitions []report.Partition) {
 			output.IDList(p.ISR), ops.PartitionState(p))
 	}
 	if more := len(partitions) - listed; more > 0 {
-		fmt.Fprintf(w, "and %d more; -o json lists all\n", more)
+		fmt.Fprintf(w, "%s; -o json lists all\n", textfile.AndMore(more))
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	ops "strandline/admin/group"
 	"strandline/admin/output"
 	"strandline/admin/usage"
+	"strandline/internal/textfile"
 )
 
 // groupStates and groupTypes are those of Apache Kafka 4.4, as its tools write
@@ -177,7 +178,7 @@ func (f *groupListFlags) print(rows []listedGroup) error {
 		f.Notef("  %s: %s", output.SafeName(g.Group), g.leftOut)
 	}
 	if more := len(partial) - maxUncommittedNotes; more > 0 {
-		f.Notef("  and %d more; -o json lists all", more)
+		f.Notef("  %s; -o json lists all", textfile.AndMore(more))
 	}
 	return err
 }
