@@ -161,7 +161,8 @@ func TestALongRefusalFitsAnOldResponse(t *testing.T) {
 	k.mu.Unlock()
 	answer := setProtection(k.dial(), "true")
 	require.NotNil(t, answer.ErrorMessage)
-	require.Len(t, *answer.ErrorMessage, math.MaxInt16-1)
+	require.Len(t, *answer.ErrorMessage, math.MaxInt16)
+	require.True(t, strings.HasSuffix(*answer.ErrorMessage, "é... (shortened)"))
 }
 
 func TestARefusedAutomaticCreationIsNoAuditedChange(t *testing.T) {
