@@ -46,11 +46,7 @@ func (c *Controller) registerBroker(r request.RegisterBroker) Output {
 			c.joining[r.Broker] = c.now
 		}
 		delete(c.sessions, r.Broker)
-		records := []command.Record{c.registrationRecord(r, unclean)}
-		if !c.img.Clustered() && len(r.Defaults) > 0 {
-			records = append(records, c.img.LoneRetentionDefaultsRecords(r.Incarnation, r.Defaults)...)
-		}
-		if err := c.propose(records); err != nil {
+		if err := c.propose([]command.Record{c.registrationRecord(r, unclean)}); err != nil {
 			return c.takeOutputWithResult(nil, err)
 		}
 		c.log.Info(

@@ -73,3 +73,16 @@ func TestOnlyAWindowThatIsSetCoversCompactedTopicsAndClosedWindows(t *testing.T)
 		require.Equal(t, c.compacted, img.PresentRecoveryWindow(id, config.CleanupDelete, own, now), "%s, closed", name)
 	}
 }
+
+func TestTheDefaultsThatAnEarlierLoneBrokerStoredAreRead(t *testing.T) {
+	img, lone := Empty(), &Broker{ID: 1, Incarnation: cluster.IncarnationID{1}}
+	img.configs = map[cluster.BrokerID]map[string]string{
+		loneDefaultsPseudoBroker: {"log.retention.ms": "-1", loneIncarnationKey: lone.Incarnation.String()},
+	}
+	static, known := img.StaticRetentionDefaults(lone)
+	require.True(t, known)
+	require.Equal(t, map[string]string{"log.retention.ms": "-1"}, static)
+
+	_, known = img.StaticRetentionDefaults(&Broker{ID: 1, Incarnation: cluster.IncarnationID{2}})
+	require.False(t, known)
+}

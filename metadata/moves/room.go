@@ -9,7 +9,7 @@ import (
 )
 
 // ReplicaLimits maps brokers to their maximum replica counts, and overrides the limits in the image. The image's limits
-// may be outdated, and are missing for a broker that registered in a single-node cluster.
+// may be outdated. A nil map overrides none.
 type ReplicaLimits map[cluster.BrokerID]int
 
 // Of returns a broker's limit of replicas, or 0 if it has none.

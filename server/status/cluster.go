@@ -62,7 +62,7 @@ func (r *Reporter) Cluster(ctx context.Context, q Query) (report.Cluster, error)
 	noteShorterWindows(c.Nodes)
 	noteDifferingLimits(q.img.Limits(), c.Nodes)
 	noteFormerBrokers(c.Nodes)
-	r.noteUncreatableOffsetsTopic(q.img, c.Nodes)
+	noteUncreatableOffsetsTopic(q.img, c.Nodes)
 	return c, nil
 }
 

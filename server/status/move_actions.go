@@ -44,7 +44,7 @@ func (r *Reporter) Drain(ctx context.Context, query url.Values) (any, error) {
 	if _, err := r.submit(ctx, request.Drain{Broker: id, KeepVote: keepVote, Rate: rate, Sizes: sizes}); err != nil {
 		return nil, err
 	}
-	return r.estimateCopies(ctx, img, moves.PreviewDrain(img, id, sizes, r.localReplicaLimit())), nil
+	return r.estimateCopies(ctx, img, moves.PreviewDrain(img, id, sizes, nil)), nil
 }
 
 // CancelDrain asks the controller to stop moving replicas off a broker. It serves report.CancelDrainPath.

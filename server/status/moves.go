@@ -91,7 +91,7 @@ func (r *Reporter) rebalancePlan(ctx context.Context, q Query) (any, error) {
 	}
 	sizes, unanswered := r.fetchReplicaCopySizes(ctx, q.img)
 	figures := r.LoadFigures(ctx)
-	survey := moves.NewSurvey(q.img, figures, sizes, r.localReplicaLimit())
+	survey := moves.NewSurvey(q.img, figures, sizes, nil)
 	planned := survey.ByCount()
 	plan := describePlan(q.img, planned)
 	plan.Unanswered, plan.UnknownRoom = unanswered, figures.UnknownRoom(planned.Moves)
@@ -140,12 +140,6 @@ func describePlan(img *image.Image, planned placement.Plan) report.RebalancePlan
 		plan.Brokers = append(plan.Brokers, b)
 	}
 	return plan
-}
-
-// localReplicaLimit returns how many replicas this broker may host. A single-node cluster's metadata does not record
-// that.
-func (r *Reporter) localReplicaLimit() moves.ReplicaLimits {
-	return moves.ReplicaLimits{r.Self: r.ReplicaLimit}
 }
 
 // replicaCounts counts replicas and preferred leaders by broker.
@@ -264,7 +258,7 @@ func (r *Reporter) moveProgress(ctx context.Context, q Query) (report.MoveProgre
 // addReassignmentStatus adds drained and cordoned nodes, replica limits and running reassignments to the cluster
 // status. If no controller answers, it uses only this node's copy of the metadata.
 func (r *Reporter) addReassignmentStatus(ctx context.Context, q Query, c *report.Cluster) {
-	movement, room := q.img.Movement(), moves.Capacity(q.img, r.localReplicaLimit())
+	movement, room := q.img.Movement(), moves.Capacity(q.img, nil)
 	known := request.MovesStatus{
 		Rebalancing: movement.Rebalancing,
 		Rate:        cmp.Or(movement.Rate, request.DefaultMoveRate),

@@ -13,7 +13,7 @@ import (
 
 // noteUncreatableOffsetsTopic adds a finding to each broker whose file asks for more replicas of the groups' topic than
 // the brokers can take. Only the built-in factor is lowered to fit.
-func (r *Reporter) noteUncreatableOffsetsTopic(img *image.Image, nodes []report.Node) {
+func noteUncreatableOffsetsTopic(img *image.Image, nodes []report.Node) {
 	const key = "offsets.topic.replication.factor"
 	if _, exists := img.Topic(cluster.OffsetsTopic); exists {
 		return
@@ -30,11 +30,7 @@ func (r *Reporter) noteUncreatableOffsetsTopic(img *image.Image, nodes []report.
 		if !registered {
 			continue
 		}
-		file := b.Defaults
-		if !img.Clustered() { // a lone broker's registration has no defaults
-			file = r.Broker.Static
-		}
-		if asked, _ := strconv.ParseInt(file[key], 10, 64); asked > available {
+		if asked, _ := strconv.ParseInt(b.Defaults[key], 10, 64); asked > available {
 			text := fmt.Sprintf("groups cannot work, because %s=%d needs more than the %s that can take replicas. "+
 				"Remove the key and restart, or add brokers", key, asked, output.Pluralize(available, "broker"))
 			node.Findings = append(node.Findings,

@@ -53,12 +53,11 @@ type scanCost struct{ listedKeys, lists, gets int }
 func (s *scanner) scan(r Request) (p *planner, _ scanCost) {
 	store, j := faultstore.New(s.source.Writer.Store, 1), &job{Request: r}
 	service := &Service{cfg: ServiceConfig{
-		Broker:       s.broker,
-		Store:        store,
-		Metadata:     s,
-		ReplicaLimit: func() int { return 0 },
-		Now:          time.Now,
-		LogTail:      func(context.Context, cluster.TopicPartition) (LogTail, error) { return LogTail{}, nil },
+		Broker:   s.broker,
+		Store:    store,
+		Metadata: s,
+		Now:      time.Now,
+		LogTail:  func(context.Context, cluster.TopicPartition) (LogTail, error) { return LogTail{}, nil },
 		CatchUp: func(context.Context) error {
 			s.catchUp()
 			return nil

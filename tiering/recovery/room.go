@@ -17,7 +17,7 @@ func (p *planner) checkReplicaLimits() {
 			open++
 		}
 	}
-	room := moves.Capacity(p.img, p.limits)
+	room := moves.Capacity(p.img, nil)
 	before, placer := maps.Clone(room), moves.Planner(p.img, room, rand.New(rand.NewPCG(0, 0)))
 	var short []cluster.BrokerID
 	wanted := 0
