@@ -80,7 +80,8 @@ func TestAClusterIsAsClosedAsItsLeastClosedBroker(t *testing.T) {
 		}
 		features := map[string]request.FeatureRange{}
 		second.AddTo(features)
-		require.Zero(t, features[config.ClosedFeature].Max, "ApiVersions would list it")
+		_, needsAuthorizer := features[config.ClosedFeature] // as release 0.16 reads it
+		require.Equal(t, second == ClosedByAuthorizer, needsAuthorizer)
 		l.do(command.BrokerRegistered{ID: 2, Features: features})
 		require.Equal(t, second, l.img.ClosureOf(2))
 		require.Equal(t, want, [2]bool{l.img.IsClosed(), l.img.IsClosedByLogins()}, second)
