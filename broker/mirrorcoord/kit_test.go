@@ -302,7 +302,8 @@ func (w *world) Subscribe(fn func(*image.Image, *image.Delta)) func() {
 
 // Check, Copy and SkipIDs implement Schemas.
 func (w *world) Check(context.Context, string, map[string]string) error { return nil }
-func (w *world) SkipIDs(context.Context) error                          { return w.step(skipSchemaIDs) }
+
+func (w *world) SkipIDs(context.Context) error { return w.step(skipSchemaIDs) }
 
 func (w *world) Copy(
 	ctx context.Context, _ string, _ map[string]string, verify bool, progress func(),
