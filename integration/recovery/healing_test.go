@@ -72,7 +72,7 @@ func TestRestoredDisksHealNothingWhileTheStoreIsAhead(t *testing.T) {
 	s.healsNothing(dir, "tier recover")
 }
 
-// A lone broker takes the later segments from the store at its start. What it then writes must include them.
+// What the broker writes after its recovery must include the later segments.
 func TestARestoredLoneBrokerHealsWithItsLaterRecords(t *testing.T) {
 	t.Parallel()
 	dir, store := folderStore(t)
@@ -85,6 +85,7 @@ func TestARestoredLoneBrokerHealsWithItsLaterRecords(t *testing.T) {
 	loseHealableFiles(t, dir)
 	s.Start()
 	s.awaitCheck("strandline tier recover --execute")
+	s.recover("--execute")
 	s.flush("t")
 	require.Zero(t, s.Node(1).Stop())
 	next := startSite(t, 1, store)

@@ -182,7 +182,7 @@ func TestARestoreIsNoticedOnceTheStoreAnswers(t *testing.T) {
 	s.requireNoRestore()
 }
 
-func TestALoneRepairDoesNotMissATopicThatWasTieredLater(t *testing.T) {
+func TestARestoreDoesNotMissATopicThatWasTieredLater(t *testing.T) {
 	t.Parallel()
 	_, store := folderStore(t)
 	s := startSite(t, 1, store)
@@ -242,7 +242,7 @@ func TestAnUnmountedStoreDoesNotHideARestore(t *testing.T) {
 	require.NoError(t, os.RemoveAll(dir))
 	require.NoError(t, os.Rename(away, dir))
 	s.Node(1).Signal(syscall.SIGCONT)
-	s.awaitCheck(restoredText)
+	s.awaitCheck("strandline tier recover --execute")
 }
 
 func TestAStoreThatHasReturnedIsNotCalledEmpty(t *testing.T) {
@@ -408,18 +408,10 @@ func TestRestoredDisksWaitForTheirStore(t *testing.T) {
 			restore()
 			s.removeClaimRecords()
 			away := filepath.Join(t.TempDir(), "away")
-			if brokers == 1 {
-				repair := garbleOwner(t, dir)
-				s.refusesToStart("Make the store available")
-				repair()
-				require.NoError(t, os.Rename(dir, away))
-				s.refusesToStart("mount its disk at")
-			} else {
-				require.NoError(t, os.Rename(dir, away))
-				s.Start()
-				s.awaitRefusal("t", location.ErrUnmounted)
-				s.KillAll()
-			}
+			require.NoError(t, os.Rename(dir, away))
+			s.Start()
+			s.awaitRefusal("t", location.ErrUnmounted)
+			s.KillAll()
 			require.NoFileExists(t, filepath.Join(dir, "owner", fmt.Sprintf("%020d", 1)))
 			require.NoError(t, os.RemoveAll(dir))
 			require.NoError(t, os.Rename(away, dir))
@@ -441,7 +433,9 @@ func TestARestoredBrokerCanGiveItsStoreUp(t *testing.T) {
 	s.removeClaimRecords()
 	require.NoError(t, os.RemoveAll(dir))
 	mark := filepath.Join(s.Node(1).Dir, "metadata", "accept-data-loss")
-	s.refusesToStart("touch " + mark)
+	s.Start()
+	s.awaitCheck("touch " + mark)
+	s.KillAll()
 	require.NoError(t, os.WriteFile(mark, nil, 0o600))
 	s.Start()
 	s.fill("t", 1, 1, "new")
@@ -462,11 +456,4 @@ func (s *site) removeClaimRecords() {
 	for _, node := range s.Nodes {
 		require.NoError(s.t, os.Remove(filepath.Join(node.Dir, "metadata", "remote-claim.json")))
 	}
-}
-
-func (s *site) refusesToStart(remedy string) {
-	s.t.Helper()
-	s.Node(1).Spawn()
-	require.Equal(s.t, 3, s.Node(1).Wait(kit.ClusterTimeout))
-	require.Contains(s.t, s.Node(1).Log(), remedy)
 }

@@ -15,6 +15,7 @@ import (
 
 	"strandline/integration/kit"
 	"strandline/tiering/manifest"
+	"strandline/tiering/restoreddisks"
 )
 
 // configOf returns the effective value of a topic's config.
@@ -82,17 +83,45 @@ func TestRestoredDisksLearnOfLaterTopicChanges(t *testing.T) {
 	metadata()
 	b.removeFiles("metadata/remote-claim.json")
 
-	b.resume()
+	b.startRestored()
+	plan := b.recover()
 	require.Equal(t, "-1", b.configOf("raised", "retention.ms"))
 	b.check("raised", 0, 0, 20, 1000)
 	b.check("widened", 1, 0, uploaded, 1000)
-	b.requireWarning("does not know", "topic=since", "strandline tier recover --topic ")
-	require.Equal(t, 1, strings.Count(b.Log(), "does not know"))
 
-	hint := regexp.MustCompile(`to serve them, run strandline (.*?);`).FindStringSubmatch(b.Log())[1]
-	_, stderr, code := b.CLI("", append(strings.Fields(hint), "--execute")...)
-	require.Zero(t, code, stderr)
+	hint := regexp.MustCompile(`has the topic since, .* use (--topic \S+)`).FindStringSubmatch(plan)
+	require.NotNil(t, hint, plan)
+	b.recover(strings.Fields(hint[1])...)
 	b.check("since", 0, 0, 10, 1000)
+}
+
+// The partition has no later upload, so nothing else keeps its leader from replacing that manifest.
+func TestALongerRetentionReturnsFromAManifestAlone(t *testing.T) {
+	t.Parallel()
+	b := start(t, fast())
+	b.create("t", 1, small(tenRecords, "retention.ms", "86400000"))
+	b.offload("t", 0, 20)
+	b.flushStore()
+	require.Zero(t, b.Stop())
+	logs, metadata := b.backUp("logs"), b.backUp("metadata")
+	snapshots, err := filepath.Glob(filepath.Join(b.Dir, "tier", "*", "backup"))
+	require.NoError(t, err)
+	require.Len(t, snapshots, 1)
+	earlierSnapshots := b.backUp(strings.TrimPrefix(snapshots[0], b.Dir))
+	b.resume()
+	require.NoError(t, b.alter("t", "retention.ms", "-1"))
+	b.flushStore()
+	b.restoreBoth(logs, metadata)
+	earlierSnapshots()
+
+	b.startRestored()
+	b.awaitLogged(restoreddisks.ErrStoreAhead.Error())
+	_, stderr, code := b.CLI("", "tier", "resume")
+	require.NotZero(t, code)
+	require.Contains(t, stderr, "tier recover --execute")
+	b.recover()
+	require.Equal(t, "-1", b.configOf("t", "retention.ms"))
+	b.fill("t", 20, 21)
 }
 
 func TestOlderMetadataWithADamagedCheckpointDeletesNothing(t *testing.T) {
@@ -104,8 +133,6 @@ func TestOlderMetadataWithADamagedCheckpointDeletesNothing(t *testing.T) {
 	}
 	setDefault("1")
 	b.create("own", 1, small(tenRecords, "retention.ms", "1", "retention.bytes", "1"))
-	b.create("inherits", 1, nil)
-	b.create("compacted", 1, map[string]string{"cleanup.policy": "compact", "max.compaction.lag.ms": "60000"})
 	require.Zero(t, b.Stop())
 	restore := b.backUp("metadata")
 	b.resume()
@@ -117,13 +144,14 @@ func TestOlderMetadataWithADamagedCheckpointDeletesNothing(t *testing.T) {
 	require.NoError(t, os.Truncate(checkpoint, 0))
 	restore()
 
-	b.resume()
+	b.startRestored()
 	b.requireWarning(checkpoint + " is damaged")
-	b.requireWarning("topic=own", checkpoint, "retention.ms=-1 (was 1)", "retention.bytes=-1 (was 1)",
-		"strandline topic alter")
+	b.requireWarning("may have the backup's configs", "before `strandline tier resume`")
 	b.again(false)
-	require.Equal(t, "-1", b.configOf("inherits", "retention.ms"))
-	require.Equal(t, "9223372036854775807", b.configOf("compacted", "min.compaction.lag.ms"))
-	require.NoError(t, b.alter("compacted", "segment.ms", "60000"), "the configs are still valid")
+	require.Equal(t, "1", b.configOf("own", "retention.ms"))
+	require.EqualValues(t, 1, b.Metric("strandline_remote_restore_pending"))
+	b.create("since", 1, small(tenRecords, "retention.ms", "1"))
+	b.fill("since", 0, 20)
+	kit.Eventually(t, settled, "retention has run", func() bool { return b.offset("since", 0, -2) > 0 })
 	b.check("own", 0, 0, 20, 1000)
 }

@@ -112,7 +112,7 @@ func TestOlderMetadataTakesTheCompactedManifest(t *testing.T) {
 			require.Zero(t, b.Stop())
 			restore()
 
-			b.resume()
+			b.recoverRestored()
 			b.resumeDeletions()
 			b.requireRows(75)
 			b.awaitIdle(70)
@@ -122,7 +122,7 @@ func TestOlderMetadataTakesTheCompactedManifest(t *testing.T) {
 			b.writeRows(75, 95)
 			b.awaitIdle(90)
 			b.requireRows(95)
-			require.NotContains(t, b.Log(), "level=ERROR")
+			b.requireNoErrorButThePause()
 		})
 	}
 }
@@ -146,12 +146,12 @@ func TestMetadataFromBeforeAnImportIsRepaired(t *testing.T) {
 	require.Zero(t, b.Stop())
 	restore()
 
-	b.resume()
+	b.recoverRestored()
 	b.resumeDeletions()
 	b.requireRows(35)
 	b.awaitIdle(35)
 	require.Equal(t, keys, b.liveKeys())
-	require.NotContains(t, b.Log(), "level=ERROR")
+	b.requireNoErrorButThePause()
 }
 
 // A snapshot of a running broker knows the store's claim, so the start must see by itself that it is old.
@@ -168,9 +168,7 @@ func TestRestoredSnapshotOfATableFollowsTheStore(t *testing.T) {
 	b.Kill()
 	logs()
 	metadata()
-	b.refusesToStart("has compacted later records", "t-0")
-	b.removeFiles("logs/t-0")
-	b.resume()
+	b.recoverRestored()
 	b.resumeDeletions()
 	b.writeRows(70, 85)
 	b.awaitIdle(80)
@@ -205,13 +203,13 @@ func TestRestoredDisksTakeAMergeWithLaterRecords(t *testing.T) {
 	b.writeRows(15, 45)
 	b.awaitOneObject(45)
 	b.restoreBoth(logs, metadata)
-	b.resume()
+	b.recoverRestored()
 	b.requireRows(45)
-	require.NotContains(t, b.Log(), "level=ERROR")
+	b.requireNoErrorButThePause()
 }
 
 // The store's merge is from another history here, like that of a copy of the broker.
-func TestAMergeOfAnotherHistoryReplacesNoLocalRecord(t *testing.T) {
+func TestAMergeOfAnotherHistoryReplacesLocalRecordsOnlyWithConsent(t *testing.T) {
 	t.Parallel()
 	for name, olderMetadata := range map[string]bool{"both from one moment": false, "with older metadata": true} {
 		t.Run(name, func(t *testing.T) {
@@ -220,24 +218,28 @@ func TestAMergeOfAnotherHistoryReplacesNoLocalRecord(t *testing.T) {
 			b.writeRows(0, 15)
 			b.awaitOneObject(15)
 			require.Zero(t, b.Stop())
-			logs, metadata, store := b.backUp("logs"), b.backUp("metadata"), b.backUp("tier")
 			earlier := b.backUp("metadata")
 			b.resume()
+			b.flushStore()
+			b.Freeze()
+			logs, metadata := b.backUp("logs"), b.backUp("metadata")
+			b.Signal(syscall.SIGCONT)
 			own := &kgo.Record{Topic: "t", Key: []byte("own"), Value: []byte("only on the disk")}
 			require.NoError(t, b.cl.ProduceSync(t.Context(), own).FirstErr())
-			require.Zero(t, b.Stop())
+			b.Kill()
 			ownLogs, ownMetadata := b.backUp("logs"), b.backUp("metadata")
 			if olderMetadata {
 				ownMetadata = earlier
 			}
 			logs()
 			metadata()
-			store()
 			b.resume()
 			b.writeRows(15, 45)
 			b.awaitOneObject(45)
 			b.restoreBoth(ownLogs, ownMetadata)
-			b.refusesToStart("has compacted later records", "t-0")
+			b.startRestored()
+			b.recoverWithLoss("may drop acknowledged records")
+			b.requireRows(45)
 		})
 	}
 }

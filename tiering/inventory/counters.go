@@ -9,17 +9,14 @@ import (
 )
 
 const (
-	// A recovery or repair raises leader epochs and producer ids this far above the highest known values, because
+	// A recovery raises leader epochs and producer ids this far above the highest known values, because
 	// clients may have seen higher values that were never saved.
 	LeaderEpochGap = cluster.LeaderEpochGap
 	ProducerIDGap  = cluster.ProducerIDGap
-	// CounterJumpFactorMax bounds how far a log can raise a counter, in multiples of LeaderEpochGap or
-	// ProducerIDGap. A higher value is a damaged batch header or a producer id that a client made up.
-	CounterJumpFactorMax = 1000
 )
 
 // PlausibleProducerIDLimit is above every producer id that a cluster hands out.
-const PlausibleProducerIDLimit = CounterJumpFactorMax * CounterJumpFactorMax * ProducerIDGap
+const PlausibleProducerIDLimit = 1_000_000 * ProducerIDGap
 
 // HighestProducerID returns the highest plausible producer id in an object's producer snapshot, or 0.
 func HighestProducerID(x *segmentobject.Index) (highest cluster.ProducerID) {

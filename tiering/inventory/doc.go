@@ -2,7 +2,7 @@
 //
 // A PartitionWalk or ListPartition lists the objects. A StoredPartition collects candidate segments from a
 // manifest and from the footers of later objects, and BuildSegmentChain links them. A LoadedPartition does
-// both for a partition without a local log, and lists it again before an absence counts as a loss. A plan keeps
+// both, and lists the partition again before an absence counts as a loss. A plan keeps
 // only the smaller ScannedPartition, whose Restoration gives the requests that put the chain into the catalog.
 // CompareWithStore only says whether the store is ahead of the catalog.
 //

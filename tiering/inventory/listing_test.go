@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/cluster"
+	"strandline/metadata/image"
 	"strandline/metadata/watch"
 	"strandline/tiering/archive/tiertest"
 	"strandline/tiering/inventory/inventorytest"
@@ -74,7 +75,7 @@ func TestComparisonsHoldFewObjectsAtATime(t *testing.T) {
 				part := s.At("t", n)
 				part.Fill("t", objects-1)
 				go func() {
-					ahead, _ := CompareWithStore(t.Context(), w, emptyCatalog{}, catchUp, part.TP, limit)
+					ahead, _ := CompareWithStore(t.Context(), w, emptyCatalog{}, catchUp, part.TP, 0, limit)
 					results <- ahead
 				}()
 			}
@@ -109,5 +110,7 @@ func (s countingStore) List(ctx context.Context, prefix, after string) iter.Seq2
 
 // emptyCatalog is metadata that knows no upload.
 type emptyCatalog struct{ watch.Watch }
+
+func (emptyCatalog) Image() *image.Image { return image.Empty() }
 
 func (emptyCatalog) Catalog() watch.Catalog { return tiertest.NewCatalog() }

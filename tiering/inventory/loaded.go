@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"strandline/broker/storage/leaderepoch"
 	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
 	"strandline/metadata/watch"
@@ -27,6 +28,8 @@ type LoadedPartition struct {
 	Ahead bool
 	// Producer is the highest producer id in the last object.
 	Producer cluster.ProducerID
+	// Epochs is the history of leader epochs in the last object.
+	Epochs []leaderepoch.Entry
 }
 
 func newLoadedPartition(tp cluster.TopicPartition, sizes manifest.Sizes) *LoadedPartition {
@@ -67,8 +70,11 @@ func (p *LoadedPartition) ReadManifests(ctx context.Context, w manifest.Writer) 
 }
 
 // ReadObjects determines which of the partition's objects to restore. It verifies that the last object's index is
-// readable, because a leader cannot start without that index.
-func (p *LoadedPartition) ReadObjects(ctx context.Context, w manifest.Writer, known watch.Catalog) error {
+// readable, because a leader cannot start without that index. gapEnd is the first offset of a local log that
+// begins above the catalog's remote end, or else 0.
+func (p *LoadedPartition) ReadObjects(
+	ctx context.Context, w manifest.Writer, known watch.Catalog, gapEnd cluster.Offset,
+) error {
 	if err := p.ReadFooters(ctx, w, known); err != nil {
 		return err
 	}
@@ -80,6 +86,7 @@ func (p *LoadedPartition) ReadObjects(ctx context.Context, w manifest.Writer, kn
 		}
 		if err == nil {
 			p.Producer = HighestProducerID(x)
+			p.Epochs = x.Epochs()
 			break
 		}
 		if err := p.RecordAndIgnoreDamageError(err); err != nil {
@@ -97,7 +104,8 @@ func (p *LoadedPartition) ReadObjects(ctx context.Context, w manifest.Writer, kn
 		if err != nil {
 			return err
 		}
-		p.Ahead = !announced
+		// An announced upload is normally repeated, and its object deleted. Without the local segment, that would lose it.
+		p.Ahead = !announced || seg.End <= gapEnd
 	}
 	if !p.Ahead && len(p.Segments) > 0 {
 		// Restore nothing: the catalog already knows these objects as running or abandoned uploads.

@@ -19,7 +19,7 @@ func loadWhole(s *inventorytest.Source) *LoadedPartition {
 	require.NoError(s.T, l.fill(s.T.Context(), s.Writer, NewListingLimit(1)))
 	p := l.load()
 	require.NoError(s.T, p.ReadManifests(s.T.Context(), s.Writer))
-	require.NoError(s.T, p.ReadObjects(s.T.Context(), s.Writer, tiertest.NewCatalog()))
+	require.NoError(s.T, p.ReadObjects(s.T.Context(), s.Writer, tiertest.NewCatalog(), 0))
 	return p
 }
 

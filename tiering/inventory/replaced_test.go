@@ -45,7 +45,8 @@ func TestNoRestoredOffsetLiesPastTheEnd(t *testing.T) {
 	kept := request.RestoredSegment{SegmentSpan: request.SegmentSpan{End: 10}, FilteredAt: 30}
 	chain := SegmentChain{Segments: SegmentList{NewCandidate(kept, 0)}}
 	var requests []request.Request
-	require.NoError(t, s.RestorationOf(chain).Run(1, chain.Each, func(r request.Request) error {
+	segments := func(add func(request.RestoredSegment) error) error { return add(kept) }
+	require.NoError(t, s.RestorationOf(chain).Run(1, segments, func(r request.Request) error {
 		requests = append(requests, r)
 		return nil
 	}))

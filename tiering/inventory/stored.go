@@ -15,8 +15,7 @@ import (
 	"strandline/tiering/segmentobject"
 )
 
-// StoredPartition describes a partition's objects that are in the store but not in the catalog. The repair
-// at startup and `tier recover` both fill it in, and then call BuildSegmentChain.
+// StoredPartition describes a partition's objects that are in the store but not in the catalog.
 type StoredPartition struct {
 	TP      cluster.TopicPartition
 	Summary catalog.Summary

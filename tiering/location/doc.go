@@ -37,7 +37,7 @@
 //   - O6 A claim says how far the metadata had got. A process neither claims nor uploads before
 //     the earlier claim has been checked for a restore of the disks (restoreddisks D2).
 //   - O7 A file:// store seems unmounted if a starting broker finds no owner there, although the
-//     catalog lists uploads, or remote-claim.json was removed.
+//     catalog lists uploads, remote-claim.json was removed, or the disks are known to be restored.
 //     The broker then writes no owner, unless accept-data-loss exists.
 //     A member of a cluster does not start, unless a running broker shares the folder. Others wait.
 //   - S1 While tiered topics exist, a node with another store neither joins nor

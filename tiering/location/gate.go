@@ -55,6 +55,7 @@ type Gate struct {
 	// acceptsLoss is set if accept-data-loss existed at this start, which removes the file.
 	acceptsLoss bool
 	// restored is set if the operator had removed remote-claim.json before this start, which writes the file again.
+	// NoteOlderMetadata sets it too.
 	restored   bool
 	hadUploads atomic.Bool // the catalog listed uploads while the store was empty
 }
@@ -118,6 +119,10 @@ func (g *Gate) ForgetClaimsOfReplacedDisk() {
 		g.restored = g.cfg.Files.ClaimRecordRemoved()
 	}
 }
+
+// NoteOlderMetadata says that the metadata is older than the logs, so it may predate the first upload. Call it before
+// the store is read.
+func (g *Gate) NoteOlderMetadata() { g.restored = true }
 
 // Start compares the stores now, and again whenever a broker joins or restarts. The first topic that uses the store
 // wakes a dormant Ownership.

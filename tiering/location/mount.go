@@ -43,7 +43,8 @@ func (g *Gate) holdIfEmpty() *hold.Hold {
 	}
 	listsUploads := g.hadUploads.Load() && g.InUse()
 	// Restored disks may predate the first upload. But a store that is used or configured has had an owner.
-	restoredWithStore := g.restored && (g.InUse() || !g.cfg.Implied)
+	restored := g.restored || g.cfg.Metadata().Image().RestoreAwaitsRecovery()
+	restoredWithStore := restored && (g.InUse() || !g.cfg.Implied)
 	if !listsUploads && !restoredWithStore {
 		return nil
 	}

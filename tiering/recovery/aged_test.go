@@ -57,7 +57,7 @@ func (s *scanner) scan(r Request) (p *planner, _ scanCost) {
 		Store:    store,
 		Metadata: s,
 		Now:      time.Now,
-		LogTail:  func(context.Context, cluster.TopicPartition) (LogTail, error) { return LogTail{}, nil },
+		LogTail:  func(context.Context, TailQuery) (LogTail, error) { return LogTail{}, nil },
 		CatchUp: func(context.Context) error {
 			s.catchUp()
 			return nil

@@ -13,11 +13,23 @@ const methodLogTail = "recovery.log-tail"
 
 var errNoLeader = errors.New("the partition has no leader")
 
+// TailQuery asks for a LogTail.
+type TailQuery struct {
+	cluster.TopicPartition
+	// StoreEnd is the remote end offset after the recovery.
+	StoreEnd cluster.Offset `json:"storeEnd"`
+}
+
 // LogTail describes the end of a replica's local log.
 type LogTail struct {
 	End cluster.Offset `json:"end"`
 	// WrittenMs is when the last record was written. It is 0 if the local log has no records.
 	WrittenMs int64 `json:"writtenMs"`
+	// Epoch is the leader epoch of the log's last offset below StoreEnd. It is nil if the log has no such offset.
+	// Release 0.16 sends neither this nor Checked.
+	Epoch *cluster.LeaderEpoch `json:"epoch,omitempty"`
+	// Checked is restoreddisks.Guard.WritesAreChecked.
+	Checked bool `json:"checked,omitempty"`
 }
 
 // Leaders asks the leaders of partitions about their logs.
@@ -26,20 +38,20 @@ type Leaders struct {
 	Image func() *image.Image
 	Mesh  *peer.Mesh
 	// OwnTail describes a replica of this broker.
-	OwnTail func(cluster.TopicPartition) (LogTail, error)
+	OwnTail func(TailQuery) (LogTail, error)
 }
 
 // RegisterHandler starts answering other brokers.
 func (l Leaders) RegisterHandler() {
 	peer.Handle(l.Mesh, methodLogTail, peer.InterBroker,
-		func(_ context.Context, _ peer.Identity, tp cluster.TopicPartition) (LogTail, error) {
-			return l.OwnTail(tp)
+		func(_ context.Context, _ peer.Identity, q TailQuery) (LogTail, error) {
+			return l.OwnTail(q)
 		})
 }
 
 // LogTail implements ServiceConfig.LogTail. For an offline partition, it asks the last leader.
-func (l Leaders) LogTail(ctx context.Context, tp cluster.TopicPartition) (LogTail, error) {
-	_, p, exists := l.Image().Partition(tp)
+func (l Leaders) LogTail(ctx context.Context, q TailQuery) (LogTail, error) {
+	_, p, exists := l.Image().Partition(q.TopicPartition)
 	if !exists {
 		return LogTail{}, errNoLeader
 	}
@@ -51,7 +63,7 @@ func (l Leaders) LogTail(ctx context.Context, tp cluster.TopicPartition) (LogTai
 	case cluster.NoBroker:
 		return LogTail{}, errNoLeader
 	case l.Self:
-		return l.OwnTail(tp)
+		return l.OwnTail(q)
 	}
-	return peer.CallBroker[LogTail](ctx, l.Mesh, leader, methodLogTail, tp)
+	return peer.CallBroker[LogTail](ctx, l.Mesh, leader, methodLogTail, q)
 }

@@ -162,7 +162,7 @@ func (c *Check) checkTail(ctx context.Context, tp cluster.TopicPartition, limit 
 	if len(unknown) == 0 {
 		return nil
 	}
-	ahead, err := inventory.CompareWithStore(ctx, w, c.cfg.Metadata, c.cfg.CatchUp, tp, limit)
+	ahead, err := inventory.CompareWithStore(ctx, w, c.cfg.Metadata, c.cfg.CatchUp, tp, 0, limit)
 	t, exists := c.cfg.Metadata.Image().TopicByID(tp.Topic)
 	if err == nil && ahead && exists && t.Tiered && t.Hold != cluster.HoldOffline {
 		return ErrStoreAhead

@@ -15,17 +15,23 @@ var (
 	ErrNotComparedWithStore = errors.New("the metadata may be older than the object store")
 )
 
-// Pauses before a partition is compared again under the same leader epoch.
+// Pauses before a partition is compared again on the same basis.
 const (
 	comparisonRetryDelay           = time.Second
 	recheckIntervalWhileStoreAhead = time.Minute
 )
 
+// comparisonBasis is what `tier recover` changes in the metadata of a partition that it repairs.
+type comparisonBasis struct {
+	epoch          cluster.LeaderEpoch
+	awaitsRecovery bool
+}
+
 // storeComparison is the result of comparing a partition's objects with its metadata.
 type storeComparison struct {
 	ahead bool
 	err   error
-	epoch cluster.LeaderEpoch // the leader epoch before the comparison
+	basis comparisonBasis // before the comparison
 	at    time.Time
 }
 
@@ -56,15 +62,15 @@ func (s storeComparisons) writeBlockReason(tp cluster.TopicPartition) *hold.Hold
 	return nil
 }
 
-// due reports whether a partition should be compared with the store now. A new leader epoch triggers a
-// comparison, since `tier recover` raises it. A partition that has matched once is not compared again.
-func (s storeComparisons) due(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, now time.Time) bool {
+// due reports whether a partition should be compared with the store now. A new basis triggers a
+// comparison. A partition that has matched once is not compared again.
+func (s storeComparisons) due(tp cluster.TopicPartition, basis comparisonBasis, now time.Time) bool {
 	switch c, compared := s[tp]; {
 	case !compared:
 		return true
 	case c.err != nil:
 		return now.Sub(c.at) >= comparisonRetryDelay
 	default:
-		return c.ahead && (epoch != c.epoch || now.Sub(c.at) >= recheckIntervalWhileStoreAhead)
+		return c.ahead && (basis != c.basis || now.Sub(c.at) >= recheckIntervalWhileStoreAhead)
 	}
 }

@@ -37,7 +37,7 @@ func TestVerdictsWithholdUntilAComparisonMatches(t *testing.T) {
 func TestVerdictsSayWhenToCompareAgain(t *testing.T) {
 	var tp cluster.TopicPartition
 	var at time.Time
-	require.True(t, storeComparisons{}.due(tp, 0, at))
+	require.True(t, storeComparisons{}.due(tp, comparisonBasis{}, at))
 	failed := storeComparison{err: errors.New("the store is down")}
 	for name, c := range map[string]struct {
 		last  storeComparison
@@ -52,6 +52,13 @@ func TestVerdictsSayWhenToCompareAgain(t *testing.T) {
 		"failed just now":             {failed, 1, 0, false},
 		"failed a while ago":          {failed, 0, comparisonRetryDelay, true},
 	} {
-		require.Equal(t, c.due, storeComparisons{tp: c.last}.due(tp, c.epoch, at.Add(c.after)), name)
+		require.Equal(
+			t,
+			c.due,
+			storeComparisons{tp: c.last}.due(tp, comparisonBasis{epoch: c.epoch}, at.Add(c.after)),
+			name,
+		)
 	}
+	awaited := storeComparison{ahead: true, basis: comparisonBasis{awaitsRecovery: true}}
+	require.True(t, storeComparisons{tp: awaited}.due(tp, comparisonBasis{}, at), "the recovery has ended")
 }

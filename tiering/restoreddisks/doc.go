@@ -4,7 +4,7 @@
 // partitions whose store is ahead until `strandline tier recover` has repaired them. holds.go words each wait.
 // Both are shells of the package rules, which judges the evidence and says which deletions wait.
 //
-// Owns: comparison-pending, restore-found and store-was-empty in metadata.log.dir (FORMAT.md).
+// Owns: comparison-pending, restore-found, writes-unchecked and store-was-empty in metadata.log.dir (FORMAT.md).
 //
 // May not touch: records or objects; it only reads the store.
 //
@@ -14,10 +14,15 @@
 //     once its store is known not to be ahead. The check lasts, across restarts, until that
 //     holds for every partition. A broker that finds one ahead has the others check.
 //     A running broker checks too once the metadata records a restore, such as a forced quorum.
-//   - D2 Disks count as restored if the quorum lacks a command or an upload that the store names.
+//   - D2 Disks count as restored if the quorum lacks a command or an upload that the store names, or if a lone
+//     broker's metadata is older than its logs.
 //     Until that is ruled out or in the metadata, a broker does not claim the store (location O6)
 //     and expires no tiered record. Writes do not wait, and other deletions only for a bounded time.
 //     A full disk does not end the wait. An operator can, for deletions and until the next start.
+//   - D3 A broker remembers that it has taken writes before the store answered, until no partition's store can be
+//     ahead. A lone broker takes them, like those of a copy, in leader epochs that the other history has not used.
+//   - D4 A lone broker's log that ends below its uploads counts as a restore if remote-claim.json was removed. A whole
+//     changelog of Kafka Streams then replaces its backup. With that file in place, such a changelog stops the start.
 //
 // Goroutines: a Check and a Guard have one until Close, and a bounded number more while they read the store.
 //

@@ -13,7 +13,6 @@ import (
 	"strandline/internal/disk"
 	"strandline/internal/disk/disktest"
 	"strandline/internal/hold"
-	"strandline/metadata/command"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
 	"strandline/tiering/inventory/inventorytest"
@@ -111,9 +110,8 @@ func TestNobodyWaitsForAnUnmountedStore(t *testing.T) {
 	})
 }
 
-func TestARunningBrokerComparesAfterEachForcedQuorum(t *testing.T) {
+func TestARunningBrokerComparesAfterEachRecordedRestore(t *testing.T) {
 	meta := newFakeMetadata(t)
-	meta.do(command.NodeRegistered{Node: request.Node{ID: 1}})
 	meta.create("t", nil)
 	tp := cluster.TopicPartition{Topic: inventorytest.TopicIDOf("t")}
 	fs := disktest.NewCrash(1)

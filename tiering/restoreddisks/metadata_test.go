@@ -1,6 +1,7 @@
 package restoreddisks
 
 import (
+	"context"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -8,6 +9,7 @@ import (
 	"strandline/internal/cluster"
 	"strandline/metadata/command"
 	"strandline/metadata/image"
+	"strandline/metadata/request"
 	"strandline/metadata/watch"
 	"strandline/tiering/inventory/inventorytest"
 )
@@ -17,6 +19,8 @@ type fakeMetadata struct {
 	watch.Watch
 	t   *testing.T
 	img *image.Image
+	// requests has what was submitted.
+	requests []request.Request
 }
 
 func newFakeMetadata(t *testing.T) *fakeMetadata {
@@ -29,6 +33,11 @@ func newFakeMetadata(t *testing.T) *fakeMetadata {
 }
 
 func (m *fakeMetadata) Image() *image.Image { return m.img }
+
+func (m *fakeMetadata) Submit(_ context.Context, r request.Request) (_ request.Result, _ error) {
+	m.requests = append(m.requests, r)
+	return
+}
 
 func (m *fakeMetadata) apply(sequence uint64, records ...command.Record) {
 	c := command.Command{Level: m.img.Level(), ControllerEpoch: 1, Sequence: sequence, Records: records}

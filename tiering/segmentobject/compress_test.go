@@ -104,9 +104,6 @@ func TestEveryReaderSeesThePlainBytes(t *testing.T) {
 				streamed = append(streamed, b...)
 			}
 			require.True(t, bytes.Equal(s.bytes, streamed))
-			part, err := view.ReadBatchBytes(t.Context(), segmentobject.Range{Start: src.Bytes / 2, End: src.Bytes - 1})
-			require.NoError(t, err)
-			require.True(t, bytes.Equal(s.bytes[src.Bytes/2:src.Bytes-1], part))
 			offset, err := x.FirstOffsetAfter(t.Context(), store, int64(s.end-2))
 			require.NoError(t, err)
 			require.Equal(t, s.end-1, offset)

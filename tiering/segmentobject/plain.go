@@ -56,18 +56,6 @@ func (p PlainView) expandWhole(body io.Reader) (io.Reader, error) {
 	return io.MultiReader(x.expand(rest, 0, len(x.footer.Frames)), rest), nil
 }
 
-// ReadBatchBytes returns any range below SegmentBytes. It does not promise to notice damage.
-func (p PlainView) ReadBatchBytes(ctx context.Context, r Range) ([]byte, error) {
-	if !p.Summary.Compressed() {
-		return objstore.ReadRange(ctx, p.Store, p.Key, r.Start, r.End-r.Start)
-	}
-	x, err := ReadIndex(ctx, p.Store, p.Key, p.Summary)
-	if err != nil {
-		return nil, err
-	}
-	return x.readVerified(ctx, p.Store, r)
-}
-
 // lazyReader takes no memory before the first Read, so a download that waits for the cache's memory holds none.
 type lazyReader func() (io.Reader, error)
 

@@ -20,7 +20,7 @@ func checkCatalogNotBehind(latest *manifest.Manifest, sum catalog.Summary) error
 	}
 	return fmt.Errorf(
 		"%w: the partition's manifest has generation %d up to offset %d, the catalog has generation %d up to %d, so nothing is rewritten or deleted; "+
-			"run `strandline tier recover --execute`, or have a lone broker repair it: stop it, remove remote-claim.json from metadata.log.dir and start it",
+			"run `strandline tier recover --execute`",
 		ErrCatalogBehind,
 		latest.Generation,
 		latest.RemoteEnd,

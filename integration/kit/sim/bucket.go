@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"time"
 
@@ -34,8 +35,13 @@ func (c *Cluster) recordsOf(s catalog.Segment) ([]history.Record, error) {
 
 func (c *Cluster) recordsIn(key string, base cluster.Offset, o request.ObjectSummary) ([]history.Record, error) {
 	view := segmentobject.PlainView{Store: c.store, Key: key, Summary: o}
-	batches, err := view.ReadBatchBytes(context.Background(), segmentobject.Range{End: o.SegmentBytes})
+	plain, err := view.Open(context.Background(), 0, o.PlainBytes())
 	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = plain.Close() }()
+	batches := make([]byte, o.SegmentBytes)
+	if _, err := io.ReadFull(plain, batches); err != nil {
 		return nil, err
 	}
 	return chaos.Decode(batches, int64(base))

@@ -9,6 +9,9 @@ import (
 // CauseClaimRecordRemoved names the step that an operator takes after restoring disks.
 const CauseClaimRecordRemoved = "remote-claim.json was removed"
 
+// CauseOlderMetadata is what a lone broker's log directories show after a restore of its metadata.
+const CauseOlderMetadata = "metadata.log.dir is older than the logs"
+
 // Finding is the answer of the check. The zero value means that the disks were not restored.
 type Finding struct {
 	Number uint32 // for request.MarkRestore
@@ -107,6 +110,8 @@ func lostCommand(source string, p image.HistoryPoint) Finding {
 type Attempt struct {
 	Finding Finding
 	Failed  bool
+	// MetadataIsOlder is set if the log directories have shown a restore at this start.
+	MetadataIsOlder bool
 	// Saved is the number of the restore that an earlier start has found, and Recorded that in the metadata.
 	Saved, Recorded uint32
 }
@@ -117,6 +122,8 @@ func Conclude(a Attempt) (_ Finding, final bool) {
 	switch {
 	case a.Finding.Restored():
 		return a.Finding, true
+	case a.MetadataIsOlder:
+		return Finding{max(a.Saved, a.Recorded+1), CauseOlderMetadata}, true
 	case a.Saved > a.Recorded:
 		return Finding{a.Saved, "an earlier start has found that"}, true
 	}

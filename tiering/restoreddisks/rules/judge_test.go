@@ -69,13 +69,14 @@ func TestConclude(t *testing.T) {
 		number  uint32
 		final   bool
 	}{
-		"current disks":                {Attempt{}, 0, true},
-		"a failure":                    {Attempt{Failed: true}, 0, false},
-		"a new finding comes first":    {Attempt{Finding: Finding{Number: 3}, Saved: 2}, 3, true},
-		"saved, and the cause is gone": {Attempt{Saved: 2, Recorded: 1}, 2, true},
-		"saved, and a failure":         {Attempt{Saved: 2, Recorded: 1, Failed: true}, 2, true},
-		"recorded":                     {Attempt{Saved: 2, Recorded: 2}, 0, true},
-		"recorded, and a failure":      {Attempt{Saved: 2, Recorded: 2, Failed: true}, 0, false},
+		"current disks":                 {Attempt{}, 0, true},
+		"a failure":                     {Attempt{Failed: true}, 0, false},
+		"a new finding comes first":     {Attempt{Finding: Finding{Number: 3}, Saved: 2}, 3, true},
+		"saved, and the cause is gone":  {Attempt{Saved: 2, Recorded: 1}, 2, true},
+		"saved, and a failure":          {Attempt{Saved: 2, Recorded: 1, Failed: true}, 2, true},
+		"older metadata, and a failure": {Attempt{MetadataIsOlder: true, Recorded: 2, Failed: true}, 3, true},
+		"recorded":                      {Attempt{Saved: 2, Recorded: 2}, 0, true},
+		"recorded, and a failure":       {Attempt{Saved: 2, Recorded: 2, Failed: true}, 0, false},
 	} {
 		finding, final := Conclude(c.attempt)
 		require.Equal(t, c.number, finding.Number, name)

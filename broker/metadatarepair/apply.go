@@ -2,42 +2,21 @@ package metadatarepair
 
 import (
 	"context"
-	"fmt"
 	"iter"
 	"maps"
-	"slices"
 
 	"strandline/broker/partition"
 	"strandline/internal/cluster"
 	"strandline/metadata/request"
-	"strandline/tiering/inventory"
 )
+
+// counterJumpFactorMax bounds how far a log can raise a counter, in multiples of that counter's gap. A higher value is
+// a damaged batch header, or a producer id that a client made up.
+const counterJumpFactorMax = 1000
 
 func (r *Repairer) submit(ctx context.Context, req request.Request) error {
 	_, err := r.cfg.Metadata.Submit(ctx, req)
 	return err
-}
-
-// apply submits the planned metadata repairs, and returns the number of restored segments.
-func (r *Repairer) apply(ctx context.Context, p *repairPlan) (segments int, err error) {
-	if err := r.restoreTopics(ctx, p); err != nil {
-		return 0, err
-	}
-	for _, part := range p.partitions {
-		segments += len(part.Segments)
-	}
-	if r.behind || segments > 0 ||
-		slices.ContainsFunc(p.partitions, func(part *partitionPlan) bool { return part.trimmed || part.ReplacesCatalog }) {
-		if err := r.submit(ctx, r.raiseCountersRequest(p)); err != nil {
-			return 0, err
-		}
-	}
-	for _, part := range p.partitions {
-		if err := r.restoreSegments(ctx, part); err != nil {
-			return 0, fmt.Errorf("%s-%d: %w", part.topic.Name, part.TP.Partition, err)
-		}
-	}
-	return segments, nil
 }
 
 func (r *Repairer) restoreTopics(ctx context.Context, p *repairPlan) error {
@@ -64,7 +43,6 @@ func (r *Repairer) restoreTopics(ctx context.Context, p *repairPlan) error {
 		} else if _, known := img.TopicByID(t.ID.TopicID); !known {
 			r.cfg.Logger.Info("restoring a topic", "topic", t.Name, "partitions", t.Partitions)
 		}
-		r.reportConfigs(t)
 	}
 	if r.checkpointIsNewer() {
 		for id, saved := range r.saved.Defaults {
@@ -83,29 +61,13 @@ func (r *Repairer) raiseCountersRequest(p *repairPlan) request.RaiseCounters {
 	epochs := map[cluster.TopicPartition]cluster.LeaderEpoch{}
 	for _, t := range p.topics {
 		for n := range t.Partitions {
-			epochs[cluster.TopicPartition{Topic: t.ID.TopicID, Partition: n}] = t.LeaderEpoch + inventory.LeaderEpochGap
+			epochs[cluster.TopicPartition{Topic: t.ID.TopicID, Partition: n}] = t.LeaderEpoch + cluster.LeaderEpochGap
 		}
-	}
-	for _, part := range p.partitions {
-		epochs[part.TP] = max(epochs[part.TP], part.LeaderEpoch(part.Segments)+inventory.LeaderEpochGap)
 	}
 	return request.RaiseCounters{
 		LeaderEpochs:   epochs,
-		NextProducerID: max(r.cfg.Metadata.Image().NextProducerID(), r.saved.NextProducerID) + inventory.ProducerIDGap,
+		NextProducerID: max(r.cfg.Metadata.Image().NextProducerID(), r.saved.NextProducerID) + cluster.ProducerIDGap,
 	}
-}
-
-func (r *Repairer) restoreSegments(ctx context.Context, part *partitionPlan) error {
-	_, state, ok := r.cfg.Metadata.Image().Partition(part.TP)
-	if !ok || !part.tiered {
-		return nil
-	}
-	submit := func(req request.Request) error { return r.submit(ctx, req) }
-	err := part.RestorationOf(part.SegmentChain).Run(state.LeaderEpoch, part.Each, submit)
-	if err != nil || !part.replacesBackup {
-		return err
-	}
-	return r.replaceBackup(ctx, part, state.LeaderEpoch)
 }
 
 // RaiseCounters raises the metadata's leader epochs and next producer id above the values found in the open logs.
@@ -114,18 +76,18 @@ func (r *Repairer) restoreSegments(ctx context.Context, part *partitionPlan) err
 func (r *Repairer) RaiseCounters(ctx context.Context, logs iter.Seq[*partition.Partition]) error {
 	img := r.cfg.Metadata.Image()
 	if img.Clustered() {
-		return nil // a cluster's metadata is never repaired from one node's logs (R4)
+		return nil // a cluster's metadata is never repaired from one node's logs (R2)
 	}
 	req := request.RaiseCounters{LeaderEpochs: map[cluster.TopicPartition]cluster.LeaderEpoch{}}
 	for p := range logs {
-		producerLimit := img.NextProducerID() + inventory.CounterJumpFactorMax*inventory.ProducerIDGap
+		producerLimit := img.NextProducerID() + counterJumpFactorMax*cluster.ProducerIDGap
 		epoch, producer := p.HighestEpochAndProducerID(producerLimit)
 		if producer >= img.NextProducerID() {
-			req.NextProducerID = max(req.NextProducerID, producer+inventory.ProducerIDGap)
+			req.NextProducerID = max(req.NextProducerID, producer+cluster.ProducerIDGap)
 		}
 		if _, state, ok := img.Partition(p.TopicPartition()); ok && epoch > state.LeaderEpoch &&
-			epoch-state.LeaderEpoch < inventory.CounterJumpFactorMax*inventory.LeaderEpochGap {
-			req.LeaderEpochs[p.TopicPartition()] = epoch + inventory.LeaderEpochGap
+			epoch-state.LeaderEpoch < counterJumpFactorMax*cluster.LeaderEpochGap {
+			req.LeaderEpochs[p.TopicPartition()] = epoch + cluster.LeaderEpochGap
 		}
 	}
 	if len(req.LeaderEpochs) == 0 && req.NextProducerID == 0 {

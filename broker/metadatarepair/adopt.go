@@ -7,7 +7,6 @@ import (
 	"strandline/internal/cluster"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
-	"strandline/tiering/inventory"
 )
 
 // AdoptClusterMetadata makes a node's logs consistent with the cluster's metadata, after the node has discarded its
@@ -15,7 +14,7 @@ import (
 //
 // The node and the cluster may have written different records under the same leader epoch, which replication would
 // not detect. A log is therefore kept only if its partition has no other leader, because it may then be the last
-// complete copy. All other logs are moved to *-stray folders (R6).
+// complete copy. All other logs are moved to *-stray folders (R3).
 func AdoptClusterMetadata(ctx context.Context, cfg Config) error {
 	// if the checkpoint is damaged, LeaderEpochGap and ProducerIDGap make up for it
 	saved, _ := readCheckpoint(cfg.FS, cfg.Broker.LogDirs)
@@ -28,13 +27,13 @@ func AdoptClusterMetadata(ctx context.Context, cfg Config) error {
 	for tp := range cfg.Dirs.Inventory().Folders {
 		_, p, ok := img.Partition(tp)
 		if ok && keepsLog(p, r.self(), img.IsReturningAfterForce) {
-			kept[tp] = max(p.LeaderEpoch, used[tp.Topic]) + inventory.LeaderEpochGap
+			kept[tp] = max(p.LeaderEpoch, used[tp.Topic]) + cluster.LeaderEpochGap
 		}
 	}
 	// Raise the counters before the checkpoint is overwritten below. It holds the leader epochs and producer ids that the
 	// diverged metadata gave out, and a repeated call needs them.
 	err := r.submit(ctx, request.RaiseCounters{
-		LeaderEpochs: kept, NextProducerID: max(img.NextProducerID(), saved.NextProducerID) + inventory.ProducerIDGap,
+		LeaderEpochs: kept, NextProducerID: max(img.NextProducerID(), saved.NextProducerID) + cluster.ProducerIDGap,
 	})
 	if err != nil {
 		return err

@@ -2,7 +2,6 @@ package metadatarepair
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"path"
 	"slices"
@@ -15,30 +14,19 @@ import (
 
 // repairPlan is the wanted state of the metadata.
 type repairPlan struct {
-	topics     map[string]*checkpointTopic // by name; other topics are deleted
-	partitions []*partitionPlan            // the partitions that may have remote segments
+	topics map[string]*checkpointTopic // by name; other topics are deleted
 	// local holds the topics that have a folder.
 	local map[cluster.TopicID]bool
-}
-
-func (p *repairPlan) losses() []string {
-	var all []string
-	for _, part := range p.partitions {
-		for _, gone := range part.Lost {
-			text := fmt.Sprintf("offsets %d to %d of %s-%d", gone.From, gone.To-1, part.topic.Name, part.TP.Partition)
-			if config.IsProtected(part.topic.Configs) {
-				text += " (a protected topic)"
-			}
-			all = append(all, text)
-		}
-	}
-	slices.Sort(all)
-	return all
 }
 
 // checkpointIsNewer reports whether the checkpoint in the log directories has a higher index than the metadata had at
 // startup.
 func (r *Repairer) checkpointIsNewer() bool { return r.saved.Index > r.cfg.FoundIndex }
+
+// checkpointIsLost reports whether the log directories refer to later metadata than any checkpoint describes.
+func (r *Repairer) checkpointIsLost() bool {
+	return !r.checkpointIsNewer() || highestMetadataIndexInLogDirs(r.saved, r.survey) > r.saved.Index
+}
 
 // planTopics merges three sources, oldest first: metadata, checkpoint and folders.
 func (r *Repairer) planTopics() *repairPlan {
@@ -56,7 +44,7 @@ func (r *Repairer) planTopics() *repairPlan {
 			p.topics[t.Name] = &t
 		}
 	}
-	if r.behind && !r.logsPredateRepair {
+	if !r.logsPredateRepair {
 		r.addTopicsFromLogFolders(p)
 	}
 	return p
@@ -110,27 +98,4 @@ func (r *Repairer) topicWithFallbackConfigs(name string, id cluster.TopicID) *ch
 		}
 	}
 	return t
-}
-
-// applyManifestDeletionsAndConfigs takes deletions and newer configs from the store.
-func (r *Repairer) applyManifestDeletionsAndConfigs(p *repairPlan) {
-	byTopic := map[*checkpointTopic][]*partitionPlan{}
-	for _, part := range p.partitions {
-		t, m := part.topic, part.Manifest
-		byTopic[t] = append(byTopic[t], part)
-		if t.guessed && (m != nil || len(part.Segments) > 0) {
-			t.TieredByDefault = true
-		}
-		// Follow the store's deletion only if the metadata is known to be older, and no folder of the topic is left.
-		// Otherwise a topic that still has local records would be dropped.
-		if m != nil && m.Deleted && r.behind && !p.local[t.ID.TopicID] {
-			delete(p.topics, t.Name)
-		}
-	}
-	for t, parts := range byTopic {
-		r.chooseConfigs(t, parts)
-	}
-	p.partitions = slices.DeleteFunc(p.partitions, func(part *partitionPlan) bool {
-		return p.topics[part.topic.Name] == nil
-	})
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"maps"
 	"os"
 	"path"
@@ -13,10 +14,10 @@ import (
 	"sync"
 	"time"
 
+	"strandline/broker/storage/logdir"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/metadata/image"
-	"strandline/tiering/objstore"
 )
 
 const (
@@ -45,11 +46,6 @@ type checkpointTopic struct {
 	LeaderEpoch     cluster.LeaderEpoch `json:"leaderEpoch"`
 	// guessed is set if the topic was found only as log folders, so its configs are unknown.
 	guessed bool
-	// fromManifest is set if a manifest has replaced the configs.
-	fromManifest bool
-	// overrides lists the configs that the repair has set, and overrideReason says why.
-	overrides      []configOverride
-	overrideReason string
 }
 
 // topicID is a topic id in Kafka's text form.
@@ -93,7 +89,9 @@ func checkpointOf(img *image.Image, self cluster.BrokerID) checkpoint {
 	return c
 }
 
-func checksumLine(body []byte) string { return fmt.Sprintf("%08x", objstore.CRC32C(body)) }
+func checksumLine(body []byte) string {
+	return fmt.Sprintf("%08x", crc32.Checksum(body, crc32.MakeTable(crc32.Castagnoli)))
+}
 
 // readCheckpoint returns the newest intact checkpoint, or the zero value. damage names
 // the files that exist and cannot be used.
@@ -141,6 +139,7 @@ type Checkpointer struct {
 
 // StartCheckpointer starts a Checkpointer. Run must have succeeded.
 func (r *Repairer) StartCheckpointer() *Checkpointer {
+	r.survey, r.saved.Topics = logdir.Inventory{}, nil // the Checkpointer keeps r alive
 	stop := make(chan struct{})
 	c := &Checkpointer{stop: sync.OnceFunc(func() { close(stop) })}
 	written, failing := map[string]uint64{}, map[string]bool{}

@@ -14,7 +14,16 @@ import (
 	"strandline/internal/disk/disktest"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
+	"strandline/metadata/watch"
 )
+
+// fixedImage is metadata that never changes.
+type fixedImage struct {
+	watch.Watch
+	img *image.Image
+}
+
+func (f fixedImage) Image() *image.Image { return f.img }
 
 func TestCheckpointIsRetriedAndSynced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
