@@ -232,12 +232,11 @@ func TestPlanBehindADistantStoreTakesSeconds(t *testing.T) {
 		store := objstore.NewGuard(farStore{makeStore(t, mem.New(), 1000, objects).Store}, objstore.DefaultGuardConfig())
 		defer func() { _ = store.Close() }()
 		service := recovery.NewService(recovery.ServiceConfig{
-			ReplicaLimit: func() int { return 0 },
-			Store:        store,
-			Ownership:    location.NewOwnership(location.OwnershipConfig{Store: store}),
-			Metadata:     emptyCluster{},
-			CatchUp:      func(context.Context) error { return nil },
-			Now:          time.Now,
+			Store:     store,
+			Ownership: location.NewOwnership(location.OwnershipConfig{Store: store}),
+			Metadata:  emptyCluster{},
+			CatchUp:   func(context.Context) error { return nil },
+			Now:       time.Now,
 		})
 		defer service.Close()
 		began, run := time.Now(), recovery.Progress{State: recovery.Running}
