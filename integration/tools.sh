@@ -47,10 +47,13 @@ azurite_version=3.38.0
 oidc_provider_version=9.17.0
 python_clients="confluent-kafka[avro,json,protobuf]==2.16.2 fastavro==1.16.0 jsonschema==4.26.0 protobuf==7.37.1 kafka-python==3.0.13 aiokafka==0.15.0 cramjam==2.16.0 python-snappy==0.7.3 lz4==4.4.5 zstandard==0.26.0"
 table_readers="pyiceberg[pyarrow,pyiceberg-core]==0.12.0 duckdb==2.0.0 duckdb-extension-iceberg==2.0.0 duckdb-extension-avro==2.0.0 duckdb-extension-httpfs==2.0.0"
-iceberg_jars="org.apache.iceberg:iceberg-open-api:1.10.0:test-fixtures org.apache.iceberg:iceberg-core:1.10.0 org.apache.iceberg:iceberg-core:1.10.0:tests \
-org.eclipse.jetty:jetty-servlet:11.0.26 org.xerial:sqlite-jdbc:3.50.3.0 org.apache.hadoop:hadoop-client-api:3.4.1 org.apache.hadoop:hadoop-client-runtime:3.4.1"
-spark_package=pyspark==4.0.1
-spark_iceberg=org.apache.iceberg:iceberg-spark-runtime-4.0_2.13:1.10.0
+hadoop_jars="org.apache.hadoop:hadoop-client-api:3.4.3 org.apache.hadoop:hadoop-client-runtime:3.4.3"
+iceberg_jars="org.apache.iceberg:iceberg-open-api:1.11.0:test-fixtures org.apache.iceberg:iceberg-core:1.11.0 org.apache.iceberg:iceberg-core:1.11.0:tests \
+org.eclipse.jetty.ee10:jetty-ee10-servlet:12.1.16 org.eclipse.jetty.compression:jetty-compression-server:12.1.16 \
+org.eclipse.jetty.compression:jetty-compression-gzip:12.1.16 org.xerial:sqlite-jdbc:3.50.3.0 $hadoop_jars"
+# Iceberg has no runtime for a later Spark.
+spark_package=pyspark==4.1.4
+spark_iceberg=org.apache.iceberg:iceberg-spark-runtime-4.1_2.13:1.12.0
 node_clients="kafkajs@2.2.4 kafkajs-snappy@1.1.0 lz4js@0.2.0 zstd-codec@0.1.5"
 cache="${XDG_CACHE_HOME:-$HOME/.cache}/strandline"
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -126,9 +129,15 @@ once() {
 
 python_venv() { set -f && "$here/venv.sh" $python_clients; }
 readers_venv() { set -f && "$here/venv.sh" $table_readers; }
+# The Hadoop that comes with Spark does not run on Java 25.
 spark() {
-  "$here/venv.sh" --no-cache-dir "$spark_package" &&
-    mvn -B -q dependency:copy "-Dartifact=$spark_iceberg" "-DoutputDirectory=$(echo "$PWD"/lib/python*/site-packages/pyspark/jars)"
+  "$here/venv.sh" --no-compile --no-cache-dir "$spark_package" || return
+  local jars artifact
+  jars=$(echo "$PWD"/lib/python*/site-packages/pyspark/jars)
+  rm "$jars"/hadoop-client-{api,runtime}-*.jar || return
+  for artifact in $spark_iceberg $hadoop_jars; do
+    mvn -B -q dependency:copy "-Dartifact=$artifact" "-DoutputDirectory=$jars" || return
+  done
 }
 node_modules() { npm install --no-audit --no-fund --loglevel=error --prefix . $node_clients; }
 azurite() { npm install --no-audit --no-fund --ignore-scripts --loglevel=error --prefix . "azurite@$azurite_version"; }
@@ -176,7 +185,7 @@ prometheus() { unpack prometheus && { [ -x usr/bin/promtool ] || unpack promtool
 once python-clients "$python_clients on Python $python_version" python_venv
 once table-readers "$table_readers on Python $python_version" readers_venv
 [[ " $* " != *" iceberg-rest "* ]] || once iceberg-rest "$iceberg_jars" iceberg_rest
-[[ " $* " != *" spark "* ]] || once spark "$spark_package $spark_iceberg on Python $python_version" spark
+[[ " $* " != *" spark "* ]] || once spark "$spark_package $spark_iceberg $hadoop_jars on Python $python_version" spark
 [[ " $* " != *" msk-iam "* ]] || once msk-iam "$msk_iam_version" msk_iam
 [[ " $* " != *" debezium "* ]] || once debezium "$debezium_version" debezium
 [[ " $* " != *" postgresql "* ]] || once postgresql "$postgresql_version" postgresql

@@ -37,7 +37,7 @@ conda() {
 # Terraform
 once terraform "opentofu=1.11.5 tflint=0.62.1 shellcheck=0.11.0 minio-client=2025.08.13.08.35.41" conda
 venv() { "$here/../venv.sh" --no-compile "$@"; }
-once aws-cli awscli==1.46.2 venv
+once aws-cli awscli==1.46.3 venv
 # Only the nightly and the long tests ask for these.
 if [ $# -gt 0 ]; then
   once cloud-providers "terraform-provider-google=7.33.0 terraform-provider-azurerm=4.74.0 terraform-provider-helm=3.1.2 terraform-provider-time=0.14.0" conda
