@@ -1,6 +1,7 @@
 package produce
 
 import (
+	"math"
 	"slices"
 )
 
@@ -46,6 +47,14 @@ func (e *evidence) narrow(partition int32, key []byte) {
 
 // proven reports whether a hash fits too many keys to do so by chance.
 func (e *evidence) proven() bool { return len(e.fits) > 0 && e.keys.decisive() }
+
+// likelyOdds is how many ways to place a sample's keys make it unlikely that a hash fits them by chance.
+const likelyOdds = 1000
+
+// likely is a weaker proven, for a topic in which no record is refused. Java's hash would be the only other choice.
+func (e *evidence) likely() bool {
+	return len(e.fits) > 0 && (e.proven() || math.Pow(float64(e.partitions), float64(len(e.keys))) >= likelyOdds)
+}
 
 // decides reports whether the first hash that fits is sure to put key where the topic has it, if anywhere.
 func (e *evidence) decides(key []byte) bool {
