@@ -54,7 +54,9 @@ func binaryKeyError(place, text string, key []byte) error {
 // that has both kinds of keys.
 func hexOf(text string, keyBytes int) string {
 	var forms []string
-	if n, err := strconv.ParseInt(text, 10, 8*min(keyBytes, 8)); err == nil && slices.Contains(integerBytes, keyBytes) {
+	n, err := strconv.ParseInt(text, 10, 8*min(keyBytes, 8))
+	isInteger := err == nil && strconv.FormatInt(n, 10) == text // digits after leading zeros may be hex already
+	if isInteger && slices.Contains(integerBytes, keyBytes) {
 		forms = append(
 			forms,
 			fmt.Sprintf("'% x' as an integer", binary.BigEndian.AppendUint64(nil, uint64(n))[8-keyBytes:]),

@@ -123,7 +123,7 @@ func undoOfShortening(name string, terms report.Undo, after config.Layers) Undo 
 
 // ShorterWindowAdvice says how to end the recovery window's wait, and at what price.
 const ShorterWindowAdvice = "`strandline cluster config set " + config.RecoveryWindowKey + "=0` frees the space sooner, " +
-	"but then no deletion in the cluster can be undone"
+	"but then no deletion in the cluster can be undone, not even an earlier one; unset the key afterwards"
 
 // addUndo says how long the store keeps what s discards. It warns if the recovery window does not cover that, where a
 // user who knows the window would expect it to.
