@@ -94,3 +94,23 @@ func TestProduceTakesBackTheJSONOfConsume(t *testing.T) {
 		require.Len(t, lines(s.does("", "consume", topic, "--exit-at-end")), 100, topic)
 	}
 }
+
+func TestOneLoadByAnotherClientDoesNotMoveATopicsKeys(t *testing.T) {
+	t.Parallel()
+	s := shell{kit.Start(t, nil), t}
+	load := func(topic, prefix string, count int, more ...string) (stderr string) {
+		lines := strings.Join(kit.Numbered(prefix, count), "=v\n") + "=v\n"
+		_, stderr, code := s.CLI(lines, append([]string{"produce", topic, "--key-separator", "="}, more...)...)
+		require.Zero(t, code, stderr)
+		return stderr
+	}
+	for _, topic := range []string{"java", "librdkafka"} {
+		s.does("", "topic", "create", topic, "--partitions", "2")
+	}
+	load("java", "user", 600, "--partitioner", "murmur2")
+	load("java", "visitor", 600, "--partitioner", "crc32")
+	require.Contains(t, load("java", "user", 10), "warning: keys are placed by Java's hash")
+
+	load("librdkafka", "user", 1200, "--partitioner", "crc32")
+	require.Contains(t, load("librdkafka", "user", 10), "keys are placed by crc32")
+}
