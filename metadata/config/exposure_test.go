@@ -142,3 +142,13 @@ func TestOnlyListenersForClientsDecideWhetherLoginsAreDemanded(t *testing.T) {
 		}
 	}
 }
+
+func TestAnOpenListenerOnLoopbackCountsOnlyIfAllAreThere(t *testing.T) {
+	for host, want := range map[string]bool{"": true, "localhost": false} {
+		b := Broker{
+			Listeners:         []Endpoint{{Name: "CLIENT", Host: host}, {Name: "LOCAL", Host: "localhost"}},
+			SecurityProtocols: m("CLIENT", SASLSSL, "LOCAL", Plaintext),
+		}
+		require.Equal(t, want, b.DemandsLogins(), host)
+	}
+}
