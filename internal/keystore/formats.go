@@ -3,9 +3,9 @@ package keystore
 import (
 	"bytes"
 	"crypto"
+	"crypto/sha1"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -63,14 +63,21 @@ func decodePKCS12(data []byte, password string, withKey bool) (storeContents, er
 	return storeContents{key: key, certs: append([]*x509.Certificate{first}, rest...)}, nil
 }
 
+// withoutJKSPassword returns the store with the checksum of an empty password. Java opens a trust store without a
+// password, and then verifies no checksum. The library always verifies it.
+func withoutJKSPassword(data []byte) []byte {
+	entries := data[:max(0, len(data)-sha1.Size)]
+	sum := sha1.Sum(slices.Concat([]byte("Mighty Aphrodite"), entries)) // the format's constant follows the password
+	return slices.Concat(entries, sum[:])
+}
+
 func decodeJKS(data []byte, s Source, withKey bool) (c storeContents, err error) {
 	store := jks.New(jks.WithOrderedAliases(), jks.WithCaseExactAliases())
+	if !withKey && s.Password == "" {
+		data = withoutJKSPassword(data)
+	}
 	if err := store.Load(bytes.NewReader(data), latin1(s.Password)); err != nil {
-		// As in Java, a trust store opens without a password. Its checksum is then not verified.
-		complete := len(data) >= 12 && int(binary.BigEndian.Uint32(data[8:])) == len(store.Aliases())
-		if withKey || s.Password != "" || !complete {
-			return c, fmt.Errorf("the store's password is wrong, or the file is damaged: %w", err)
-		}
+		return c, fmt.Errorf("the store's password is wrong, or the file is damaged: %w", err)
 	}
 	for _, alias := range store.Aliases() {
 		var chain []jks.Certificate
