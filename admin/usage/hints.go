@@ -1,6 +1,7 @@
 package usage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -34,11 +35,9 @@ func FlagError(err error) error {
 		want = "true or false"
 	case "int16", "int32", "int64", "int":
 		want = "a whole number"
-		if errors.Is(err, strconv.ErrRange) {
-			bits := map[string]int{"int16": 16, "int32": 32}[kind]
-			if bits == 0 {
-				bits = 64
-			}
+		bits := cmp.Or(map[string]int{"int16": 16, "int32": 32}[kind], 64)
+		// pflag's error does not say why it refuses a number.
+		if _, err := strconv.ParseInt(bad.GetValue(), 0, bits); errors.Is(err, strconv.ErrRange) {
 			want = fmt.Sprintf("%s of at most %d", want, int64(1)<<(bits-1)-1)
 		}
 	default:
