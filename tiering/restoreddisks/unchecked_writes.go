@@ -16,11 +16,12 @@ import (
 // writesUncheckedFile is in metadata.log.dir while the logs may have such writes; see FORMAT.md.
 const writesUncheckedFile = "writes-unchecked"
 
-// A lone broker skips this many leader epochs. The number is random, because the other history may have skipped too.
-// It stays well below cluster.LeaderEpochGap, by which a recovery must pass the epochs that the store never saw.
+// A lone broker skips a number of leader epochs from this minimum to five times that. The number is random, because the
+// other history may have skipped too. The sum over an outage must stay below cluster.LeaderEpochGap, by which a recovery
+// passes the epochs that the store never saw. So the later starts of one outage skip few.
 const (
-	skippedEpochsMin = cluster.LeaderEpochGap / 10
-	skippedEpochsMax = cluster.LeaderEpochGap / 2
+	skippedEpochsMin      = cluster.LeaderEpochGap / 10
+	laterSkippedEpochsMin = skippedEpochsMin / 25
 )
 
 func (g *Guard) writesUncheckedPath() string {
@@ -35,12 +36,14 @@ func (g *Guard) prepareUncheckedWrites(ctx context.Context) {
 	_, err := g.cfg.Files.FS.Stat(g.writesUncheckedPath())
 	earlier := err == nil
 	hasTopics := g.cfg.Metadata.Image().TopicCount() > 0
-	begins := hasTopics && !earlier && !g.active.Load() && !g.cfg.Check.state.get().Answered
+	writesBlindly := hasTopics && !g.active.Load() && !g.cfg.Check.state.get().Answered
+	begins := writesBlindly && !earlier
 	g.unchecked.Store(earlier || begins)
-	if begins || g.cfg.Check.FoundDiskCopy() { // the copy's original goes on writing
-		if err := g.skipLeaderEpochs(ctx); err != nil {
-			g.cfg.Logger.Warn("the leader epochs could not be raised", "err", err)
-		}
+	switch {
+	case begins, g.cfg.Check.FoundDiskCopy(): // the copy's original goes on writing
+		g.skipLeaderEpochs(ctx, skippedEpochsMin)
+	case writesBlindly: // the disks may be a backup from that outage
+		g.skipLeaderEpochs(ctx, laterSkippedEpochsMin)
 	}
 	if begins {
 		if err := disk.WriteFileAtomic(g.cfg.Files.Ballast, g.writesUncheckedPath(), nil); err != nil {
@@ -52,12 +55,12 @@ func (g *Guard) prepareUncheckedWrites(ctx context.Context) {
 
 // skipLeaderEpochs moves a lone broker to leader epochs that another run from the same disks has not used. Each start
 // otherwise takes the next one. In a cluster, the partitions of a starting broker have other leaders.
-func (g *Guard) skipLeaderEpochs(ctx context.Context) error {
+func (g *Guard) skipLeaderEpochs(ctx context.Context, least cluster.LeaderEpoch) {
 	img := g.cfg.Metadata.Image()
 	if img.Clustered() {
-		return nil
+		return
 	}
-	skipped := skippedEpochsMin + rand.N[cluster.LeaderEpoch](skippedEpochsMax-skippedEpochsMin)
+	skipped := least + rand.N(4*least)
 	epochs := map[cluster.TopicPartition]cluster.LeaderEpoch{}
 	for t := range img.Topics() {
 		if cluster.IsCoordinatorTopic(t.Name) { // any other may be tiered in the other history
@@ -69,8 +72,9 @@ func (g *Guard) skipLeaderEpochs(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	_, err := g.cfg.Metadata.Submit(ctx, request.RaiseCounters{LeaderEpochs: epochs})
-	return err
+	if _, err := g.cfg.Metadata.Submit(ctx, request.RaiseCounters{LeaderEpochs: epochs}); err != nil {
+		g.cfg.Logger.Warn("the leader epochs could not be raised", "err", err)
+	}
 }
 
 // endUncheckedWrites removes writesUncheckedFile once no partition's store can be ahead.

@@ -45,10 +45,13 @@ func TestWritesBeforeTheStoresAnswerAreRememberedUntilAllPartitionsMatch(t *test
 	require.False(t, start().WritesAreChecked())
 	g := start()
 	require.False(t, g.WritesAreChecked())
-	require.Len(t, meta.requests, 1, "the starts of one outage skip leader epochs once")
-	raised := meta.requests[0].(request.RaiseCounters).LeaderEpochs
-	epoch := raised[cluster.TopicPartition{Topic: inventorytest.TopicIDOf("t")}]
-	require.InDelta(t, 300, int(epoch), 200)
+	require.Len(t, meta.requests, 2)
+	skipped := func(start int) int {
+		raised := meta.requests[start].(request.RaiseCounters).LeaderEpochs
+		return int(raised[cluster.TopicPartition{Topic: inventorytest.TopicIDOf("t")}])
+	}
+	require.InDelta(t, 300, skipped(0), 200)
+	require.InDelta(t, 12, skipped(1), 8, "a later start of one outage skips few")
 
 	g.active.Store(true)
 	cfg.Check.state.update(findRestore)
