@@ -116,23 +116,11 @@ type protoSizeChecker struct {
 }
 
 func (p *protoSizeChecker) checkMessage(d pr.MessageDescriptor, payload []byte, depth int) error {
-	fields := d.Fields()
 	if err := p.spendOnItem(depth, 0); err != nil {
 		return err
 	}
-	for i := range fields.Len() { // charge for unset fields too, because the JSON output shows their defaults
-		if f := fields.Get(i); f.HasPresence() && !d.IsMapEntry() {
-			p.spendOnSearch(96)
-		} else {
-			p.mustSpend(1, len(f.Name()))
-			if f.Enum() != nil && !f.IsList() {
-				p.chargeEnumValue(f.Enum(), f.Default().Enum())
-			} else if d.IsMapEntry() && f.Message() != nil {
-				if err := p.checkMessage(f.Message(), nil, depth+1); err != nil {
-					return err
-				}
-			}
-		}
+	if err := p.chargeDeclaredFields(d, depth); err != nil {
+		return err
 	}
 	seen := map[pr.FieldNumber]bool{}
 	var anyParts [3][]byte
@@ -169,6 +157,26 @@ func (p *protoSizeChecker) checkMessage(d pr.MessageDescriptor, payload []byte, 
 		p.spendOnSearch(16 * len(p.schema.files))
 		if inner, err := p.schema.files.AsResolver().FindMessageByURL(string(anyParts[1])); err == nil {
 			return p.checkMessage(inner.Descriptor(), anyParts[2], depth+1)
+		}
+	}
+	return nil
+}
+
+// chargeDeclaredFields charges for unset fields too, because the JSON output shows their defaults.
+func (p *protoSizeChecker) chargeDeclaredFields(d pr.MessageDescriptor, depth int) error {
+	fields := d.Fields()
+	for i := range fields.Len() {
+		if f := fields.Get(i); f.HasPresence() && !d.IsMapEntry() {
+			p.spendOnSearch(96)
+		} else {
+			p.mustSpend(1, len(f.Name()))
+			if f.Enum() != nil && !f.IsList() {
+				p.chargeEnumValue(f.Enum(), f.Default().Enum())
+			} else if d.IsMapEntry() && f.Message() != nil {
+				if err := p.checkMessage(f.Message(), nil, depth+1); err != nil {
+					return err
+				}
+			}
 		}
 	}
 	return nil
