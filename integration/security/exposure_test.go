@@ -162,8 +162,8 @@ func TestABrokerCannotLoseItsLogins(t *testing.T) {
 	requirePayroll(t, recovered)
 }
 
-// Release 0.16 reads the mark of a broker with logins as that of an authorizer.
-func TestABrokerWithLoginsGoesBackWithThePrintedLines(t *testing.T) {
+// The previous release must not take the mark of a broker with logins for that of an authorizer.
+func TestABrokerWithLoginsGoesBack(t *testing.T) {
 	previous, ok := kit.EarlierBuild(t, kit.PreviousRelease)
 	if !ok {
 		t.Skip("this checkout lacks the previous release")
@@ -176,9 +176,7 @@ func TestABrokerWithLoginsGoesBackWithThePrintedLines(t *testing.T) {
 	require.Zero(t, s.Stop())
 
 	s.Build = previous
-	s.Spawn()
-	require.Equal(t, 2, s.Wait(kit.ClusterTimeout))
-	setAll(s, linesOf(t, s.Log())).MustStart()
+	s.MustStart()
 	requirePayroll(t, s)
 }
 
