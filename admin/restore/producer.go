@@ -19,7 +19,7 @@ import (
 )
 
 // producer is an idempotent producer of whole batches. kgo's own would limit records by their size before compression,
-// change timestamps after the year 2262, and obey an enable.idempotence=false in the caller's file.
+// and obey an enable.idempotence=false in the caller's file.
 type producer struct {
 	conn    *client.Connection
 	topic   string

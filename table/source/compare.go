@@ -25,8 +25,8 @@ func Checksum(r *kgo.Record) uint32 {
 // checksumAt returns the checksum of the record at offset, even if it is a control or aborted record. It returns 0 if
 // the response has no record there.
 func checksumAt(u *kmsg.FetchResponseTopicPartition, offset int64) uint32 {
-	read, _ := decodeRecords(kgo.ProcessFetchPartitionOpts{Offset: offset, KeepControlRecords: true}, u,
-		new(limitedDecompressor))
+	read, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: offset, KeepControlRecords: true}, u,
+		new(limitedDecompressor), nil)
 	if len(read.Records) == 0 || read.Records[0].Offset != offset {
 		return 0
 	}
@@ -123,11 +123,11 @@ func (r *Reader) FirstRecord(ctx context.Context, partition int32, from, to int6
 		if err != nil || u == nil {
 			return nil, err
 		}
-		read, next := decodeRecords(kgo.ProcessFetchPartitionOpts{
+		read, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{
 			Offset:         from,
 			Partition:      partition,
 			IsolationLevel: kgo.ReadCommitted(),
-		}, u, new(limitedDecompressor))
+		}, u, new(limitedDecompressor), nil)
 		if read.Err != nil {
 			return nil, read.Err
 		}

@@ -341,12 +341,12 @@ func (r *Reader) decodeChunk(u *kmsg.FetchResponseTopicPartition) *Chunk {
 	var batches []batchHeader
 	batches, u.RecordBatches = limitBatchesToChunk(u.RecordBatches)
 	var unpacker limitedDecompressor
-	read, next := decodeRecords(kgo.ProcessFetchPartitionOpts{
+	read, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{
 		Offset:         offset,
 		IsolationLevel: kgo.ReadCommitted(),
 		Topic:          r.topic.Name,
 		Partition:      i,
-	}, u, &unpacker)
+	}, u, &unpacker, nil)
 	if read.Err != nil && !errors.Is(read.Err, errChunkFull) {
 		// The library may have skipped a damaged batch, so the partition's whole response is discarded.
 		r.recordError(i, fmt.Errorf("the records from offset %d on cannot be read: %w", offset, read.Err))
@@ -441,8 +441,7 @@ var (
 // limitedDecompressor ends a chunk after chunkDecompressedBytesMax. The next request fetches the remaining batches
 // again.
 type limitedDecompressor struct {
-	bytes   int
-	outputs map[*byte][]byte // by the address of the input, so that decodeRecords need not decompress again
+	bytes int
 }
 
 func (l *limitedDecompressor) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
@@ -451,11 +450,5 @@ func (l *limitedDecompressor) Decompress(src []byte, codec kgo.CompressionCodecT
 	}
 	out, err := decompressor.Decompress(src, codec)
 	l.bytes += cap(out)
-	if l.outputs == nil {
-		l.outputs = map[*byte][]byte{}
-	}
-	if len(src) > 0 {
-		l.outputs[&src[0]] = out
-	}
 	return out, err
 }

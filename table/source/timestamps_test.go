@@ -4,6 +4,7 @@ import (
 	"hash/crc32"
 	"math"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -34,13 +35,12 @@ func TestTimestampsAreExactAndStoredChecksumsStillMatch(t *testing.T) {
 	}
 	for from := range want {
 		opts := kgo.ProcessFetchPartitionOpts{Offset: int64(from)}
-		read, _ := decodeRecords(opts, &u, new(limitedDecompressor))
-		overflowed, _ := kgo.ProcessFetchPartition(opts, &u, decompressor, nil)
+		read, _ := kgo.ProcessFetchPartition(opts, &u, new(limitedDecompressor), nil)
 		require.Len(t, read.Records, len(want)-from)
-		for i, r := range read.Records {
+		for _, r := range read.Records {
 			require.Equal(t, want[r.Offset], r.Timestamp.UnixMilli())
-			require.Equal(t, crc32.Update(uint32(overflowed.Records[i].Timestamp.UnixMilli()), crc32.IEEETable, r.Value),
-				Checksum(r))
+			overflowed := time.Unix(0, want[r.Offset]*1e6) // as the client library read it for the first checksums
+			require.Equal(t, crc32.Update(uint32(overflowed.UnixMilli()), crc32.IEEETable, r.Value), Checksum(r))
 		}
 	}
 }
