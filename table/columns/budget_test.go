@@ -58,7 +58,8 @@ var expansions = map[string]func(n int, long string) written{
 			`}}`, `{"f0": {}}`)
 	},
 	"scales": func(n int, _ string) written {
-		return avroItems(fmt.Sprintf(`{"type": "bytes", "logicalType": "decimal", "precision": %d, "scale": %[1]d}`, n),
+		scale := min(n, 16_384) // beyond that, the library reads plain bytes
+		return avroItems(fmt.Sprintf(`{"type": "bytes", "logicalType": "decimal", "precision": %d, "scale": %[1]d}`, scale),
 			n, "\x02\x01")
 	},
 	"scales in values": func(n int, _ string) written {
