@@ -9,9 +9,11 @@ os.dup2(2, 1)  # Java prints too
 os.environ.update(SPARK_LOCAL_IP="127.0.0.1", SPARK_LOCAL_HOSTNAME="localhost", PYSPARK_PYTHON=sys.executable)
 from pyspark.sql import SparkSession
 
+# On Java 25, Netty avoids Unsafe unless it is told otherwise. Iceberg's Arrow reader needs it.
+java_options = "-XX:TieredStopAtLevel=1 --sun-misc-unsafe-memory-access=allow -Dorg.apache.iceberg.shaded.io.netty.noUnsafe=false"
 spark = SparkSession.builder.master("local[1]").config(map={
     "spark.driver.bindAddress": "127.0.0.1", "spark.driver.host": "127.0.0.1", "spark.ui.enabled": False,
-    "spark.ui.showConsoleProgress": False, "spark.driver.memory": "2g", "spark.driver.extraJavaOptions": "-XX:TieredStopAtLevel=1",
+    "spark.ui.showConsoleProgress": False, "spark.driver.memory": "2g", "spark.driver.extraJavaOptions": java_options,
     "spark.sql.shuffle.partitions": 1, "spark.sql.session.timeZone": "UTC",
     "spark.sql.extensions": "org.apache.iceberg.spark.extensions.IcebergSparkSessionExtensions",
     "spark.sql.catalog.lake": "org.apache.iceberg.spark.SparkCatalog", "spark.sql.catalog.lake.type": "hadoop",
