@@ -12,11 +12,16 @@ import (
 
 // Level is the highest metadata format version (feature "strandline.version") that this build can read. Commands are
 // written at the cluster's finalised level, which may be lower.
-const Level cluster.FeatureLevel = 9
+const Level cluster.FeatureLevel = 10
 
 // ReleaseOf returns the number of the first release that supports a level from 1 to Level. Releases 0.1 to 0.9 each
 // added one.
-func ReleaseOf(level cluster.FeatureLevel) string { return fmt.Sprintf("0.%d", level) }
+func ReleaseOf(level cluster.FeatureLevel) string {
+	if level == 10 {
+		return "0.17"
+	}
+	return fmt.Sprintf("0.%d", level)
+}
 
 // ErrAboveLevel is returned by Encode for a record that needs a higher metadata level than the command has.
 var ErrAboveLevel = errors.New("record does not belong to the command's level")
