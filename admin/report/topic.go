@@ -1,6 +1,7 @@
 package report
 
 import (
+	"strandline/broker/mirror"
 	"strandline/internal/cluster"
 	"strandline/metadata/config"
 )
@@ -20,6 +21,8 @@ type Topic struct {
 	Holds Holds `json:"holds,omitempty"`
 	// Attached is the mode of a topic from another cluster's object store.
 	Attached config.AttachMode `json:"attached,omitempty"`
+	// Gaps are the offsets that a mirror's source deleted before they were copied. They outlast the promotion.
+	Gaps mirror.Gaps `json:"gaps,omitempty"`
 }
 
 // ConfigSource is a setting, with the place that it comes from.

@@ -36,6 +36,8 @@ type Observation struct {
 	Source map[string]SourceTopic
 	Ends   map[Partition]cluster.Offset // the source's high watermarks, read after States
 	Groups []GroupCopy
+	// Retention is what the promotion makes of each topic's overrides.
+	Retention []RetentionChange
 }
 
 // Includes reports whether a topic is among those to be promoted.

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/cluster"
+	"strandline/metadata/request"
 )
 
 func TestPatternsMatchWholeNames(t *testing.T) {
@@ -90,7 +91,7 @@ func TestTheTimeBehindIsUnknownWithoutASourceEnd(t *testing.T) {
 
 func TestSkippedOffsetsShowWithoutALeader(t *testing.T) {
 	topic := exactCopy().Topics[0]
-	topic.Skipped = map[int32]int64{0: 900}
+	topic.Skipped = map[int32]request.SkippedOffsets{0: {Ranges: []request.OffsetRange{{From: 100, To: 1000}}}}
 	require.EqualValues(t, 900, topic.Status(nil, false).Partitions[0].Skipped)
 	require.EqualValues(t, 950, topic.Status(States{orders0: {Skipped: 950}}, false).Partitions[0].Skipped)
 }

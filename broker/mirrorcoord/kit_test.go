@@ -18,6 +18,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/group"
@@ -87,6 +88,8 @@ type facts struct {
 
 	hangsOnBrokerConfigs bool
 	clusterOperations    int32 // of the mirror's user at the source
+	// answersForPayments are the errors of the next requests for metadata that name a topic.
+	answersForPayments []*kerr.Error
 }
 
 // inWorld runs a test in a synctest bubble, between the mirror's first two rounds.
@@ -340,6 +343,11 @@ func (w *world) submit(ctx context.Context, req request.Request) (request.Result
 				w.apply(image.PromotedTopicRecords(req.Mirror, []string{topic.Name})...)
 			}
 		}
+	case request.SyncMirrorTopics:
+		assert.Empty(w.t, req.Topics)
+		for _, id := range slices.Concat(req.DeletedAtSource, req.BackAtSource) {
+			w.apply(w.Image().DeletedAtSourceRecords(id, slices.Contains(req.DeletedAtSource, id))...)
+		}
 	case request.DeleteMirror:
 		if err := begin(deleteMirror); err != nil {
 			return nil, err
@@ -436,6 +444,10 @@ func (w *world) answer(resp kmsg.Response, namesTopic bool) {
 		for topic := range w.now().sourceEnds {
 			partitions := []kmsg.MetadataResponseTopicPartition{{Replicas: []int32{0}, ISR: []int32{0}}}
 			r.Topics = append(r.Topics, kmsg.MetadataResponseTopic{Topic: &topic, Partitions: partitions})
+		}
+		if answers := w.now().answersForPayments; namesTopic && len(answers) > 0 {
+			r.Topics = append(r.Topics, kmsg.MetadataResponseTopic{Topic: new("payments"), ErrorCode: answers[0].Code})
+			w.set(func(f *facts) { f.answersForPayments = answers[1:] })
 		}
 	case *kmsg.DescribeConfigsResponse:
 		if namesTopic {

@@ -45,10 +45,11 @@ func controllerError(err error) error {
 	return fmt.Errorf("%w: the controller has not answered: %w", ErrUnavailable, err)
 }
 
-func (c *Coordinator) promoteTopics(ctx context.Context, name string, topics []mirror.Topic) error {
-	req := request.PromoteMirrorTopics{Mirror: name}
-	for _, t := range topics {
+func (c *Coordinator) promoteTopics(ctx context.Context, name string, o mirror.Observation) error {
+	req := request.PromoteMirrorTopics{Mirror: name, InheritedLimits: map[cluster.TopicID][]string{}}
+	for _, t := range o.Topics {
 		req.Topics = append(req.Topics, t.ID)
+		req.InheritedLimits[t.ID] = o.Source[t.Name].InheritedLimits
 	}
 	_, err := c.submit(ctx, req)
 	if errors.Is(err, ErrUnavailable) { // a new controller may be elected by now, and the request can be repeated
@@ -67,21 +68,12 @@ func topicsByMirror(img *image.Image) map[string][]mirror.Topic {
 	for t := range img.Topics() {
 		if t.IsMirror() {
 			m := mirrorTopic(t)
-			m.Skipped = skippedCounts(img, t)
+			m.Skipped = img.SkippedOffsetsOfTopic(t)
+			m.DeletedAtSource = img.IsDeletedAtSource(t.ID)
 			all[t.Mirror()] = append(all[t.Mirror()], m)
 		}
 	}
 	return all
-}
-
-func skippedCounts(img *image.Image, t *image.Topic) map[int32]int64 {
-	counts := map[int32]int64{}
-	for p := range int32(len(t.Partitions)) {
-		if count := img.SkippedOffsets(cluster.TopicPartition{Topic: t.ID, Partition: p}).Count(); count > 0 {
-			counts[p] = count
-		}
-	}
-	return counts
 }
 
 const deleteRetentionKey = "delete.retention.ms"
@@ -100,6 +92,7 @@ func mirrorTopic(t *image.Topic) mirror.Topic {
 		SyncedAt:        t.MirrorSyncedAt(),
 		Compacted:       strings.Contains(t.Configs["cleanup.policy"], "compact"),
 		DeleteRetention: deleteRetentionOf(t.Configs),
+		OwnRetention:    t.HasOwnRetention(),
 	}
 	for _, p := range t.Partitions {
 		m.Leaders = append(m.Leaders, p.Leader)

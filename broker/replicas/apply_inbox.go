@@ -83,6 +83,9 @@ func (i *changeInbox) onImage(img *image.Image, d *image.Delta) {
 		if slices.ContainsFunc(d.Brokers, i.concernsSelf) || d.BrokerConfigsChanged() || d.LimitsChanged() {
 			w.all = true
 		}
+		if d.DeletedAtSourceChanged() { // this starts or ends the retention of some mirror topic
+			w.all = true
+		}
 	})
 }
 

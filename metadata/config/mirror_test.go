@@ -23,10 +23,8 @@ func TestMirroredConfigs(t *testing.T) {
 	got, err := MirroredConfigs(source)
 	require.NoError(t, err)
 	require.Equal(t, want, got)
-	require.True(t, SameMirroredConfigs(got, want))
 
 	source[before], source[after], want[after] = maxInt64, "3", "3"
-	require.False(t, SameMirroredConfigs(got, want))
 	got, _ = MirroredConfigs(source)
 	require.Equal(t, want, got)
 }

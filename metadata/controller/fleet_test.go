@@ -102,7 +102,9 @@ func (f *fleet) ask(req request.Request) error {
 	result, err := out.Reply(f.img)
 	switch r := result.(type) {
 	case request.Outcomes:
-		return r.Errs[0]
+		if len(r.Errs) > 0 {
+			return r.Errs[0]
+		}
 	case request.CreateTopicsResult:
 		return r.Topics[0].Err
 	}

@@ -223,6 +223,8 @@ type DeletedTopic struct {
 	// EmptyPartitions is the partition count of a topic that had uploaded nothing, and so has left no tombstone in the
 	// catalog. It is 0 for any other topic, and if a release up to 0.13 wrote the entry.
 	EmptyPartitions int32 `json:"emptyPartitions,omitempty"`
+	// Skipped holds, by partition, the offsets that a mirror never copied. It is left out if the entry has no room.
+	Skipped map[int32]request.SkippedOffsets `json:"skipped,omitempty"`
 }
 
 // ExistsOrRecoverable reports whether a topic exists, or was deleted and may still be recovered.
@@ -279,11 +281,16 @@ func (i *Image) DeletedTopicRecords(
 			Configs:         t.Configs,
 			LeaderEpoch:     epoch,
 			Name:            t.Name,
+			Skipped:         i.SkippedOffsetsOfTopic(t),
 		}
 		if windowMs > 0 && t.Tiered && !hasUploads(t) {
 			deleted.EmptyPartitions = int32(len(t.Partitions))
 		}
 		text, _ := json.Marshal(deleted) // the type always encodes
+		if len(text) > maxDeletedTopicBytes {
+			deleted.Skipped = nil
+			text, _ = json.Marshal(deleted)
+		}
 		if windowMs > 0 && t.Tiered && len(notes) < maxRememberedDeletedTopics && len(text) <= maxDeletedTopicBytes {
 			notes[cluster.UUID(t.ID).String()] = string(text)
 		}

@@ -8,7 +8,7 @@ import (
 )
 
 // maxSkippedRanges bounds SkippedOffsets, because a source can overtake a slow mirror again and again.
-const maxSkippedRanges = 8
+const maxSkippedRanges = 32
 
 // OffsetRange is the offsets in [From, To).
 type OffsetRange struct{ From, To cluster.Offset }

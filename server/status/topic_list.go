@@ -17,7 +17,7 @@ func (r *Reporter) traits(_ context.Context, q Query) (map[string]report.TopicTr
 		if !q.includesTopic(t) {
 			continue
 		}
-		traits := report.TopicTraits{ReadOnly: t.ReadOnly()}
+		traits := report.TopicTraits{ReadOnly: t.ReadOnly(), OwnRetention: t.HasOwnRetention()}
 		if q.showsConfigs(t) {
 			settings := r.TopicConfig(t)
 			traits.Compacted, traits.Bucket = settings.CleanupPolicy.Compact(), settings.Bucket

@@ -7,6 +7,7 @@ import (
 	"strandline/broker/group"
 	"strandline/internal/cluster"
 	"strandline/metadata/image"
+	"strandline/metadata/request"
 )
 
 // Snapshot is the part of a cluster's metadata that outlives its brokers.
@@ -72,6 +73,8 @@ type Topic struct {
 	LeaderEpoch cluster.LeaderEpoch `json:"leaderEpoch"`
 	// CreatedMs is when the topic was created or last recovered. It is 0 in snapshots from older releases.
 	CreatedMs int64 `json:"createdMs,omitempty"`
+	// Skipped holds, by partition, the offsets that a mirror never copied. Release 0.16 leaves it out.
+	Skipped map[int32]request.SkippedOffsets `json:"skipped,omitempty"`
 }
 
 // Offsets holds all committed offsets of one partition of __consumer_offsets. Those of

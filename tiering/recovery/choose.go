@@ -70,6 +70,7 @@ func (p *planner) findTopics() []*foundTopic {
 		}
 		if t := all[id]; t != nil {
 			t.own = d.Configs
+			t.Skipped = d.Skipped
 			t.ownSource = source
 			t.Replication = d.Replication
 			t.TieredByDefault = d.TieredByDefault
@@ -146,6 +147,7 @@ func (t *foundTopic) mergeSnapshot(b *backup.Backup, saved *backup.Topic) {
 	t.Partitions = saved.Partitions
 	t.Replication = saved.Replication
 	t.own = saved.Configs
+	t.Skipped = saved.Skipped
 	t.ownSource = b.SnapshotKey
 	t.TieredByDefault = saved.TieredByDefault
 	t.clusterID = b.Snapshot.ClusterID

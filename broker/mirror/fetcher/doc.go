@@ -9,7 +9,7 @@
 // Owns: fetch sessions, the source's leaders, the rate limit, and each partition's lag. It stores which leader
 // of the source has served a compacted partition's transactions.
 //
-// May not touch: files, and any metadata except that leader and the reason for which a topic has stopped.
+// May not touch: files, and any metadata except that leader, the skipped offsets and the reason for which a topic has stopped.
 //
 // Goroutines: one that follows the image; two for each mirror, and one for each source broker; one for each partition
 // while it joins, raises its log start offset or has skipped offsets to store. Close ends them all.

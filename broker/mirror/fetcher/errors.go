@@ -14,9 +14,10 @@ import (
 
 var (
 	// errRejoin is no failure: the partition joins again at once.
-	errRejoin    = errors.New("the partition must be compared with the source again")
-	errOmitted   = errors.New("the source's response lacks the partition")
-	errNoRecords = errors.New("the source does not return the requested records yet")
+	errRejoin        = errors.New("the partition must be compared with the source again")
+	errOmitted       = errors.New("the source's response lacks the partition")
+	errNoRecords     = errors.New("the source does not return the requested records yet")
+	errConfigsDenied = errors.New("the source denies access; give the mirror's user DescribeConfigs on the topic")
 )
 
 // noRoomError says that a broker with an in-sync replica is short of disk space.
@@ -37,6 +38,8 @@ func (e stopError) Error() string { return string(e) }
 const (
 	remedyCopyAgain      = "keep the topic with `strandline mirror failover --topic`, or delete the topic here to copy it again"
 	remedyRaiseRetention = "raise delete.retention.ms at the source, then " + remedyCopyAgain
+	// warningOwnRetention follows every remedy, since each may end in a deletion.
+	warningOwnRetention = "; only this cluster has the topic's older records, so copy them with `strandline topic restore` if you delete it"
 	// Keeping the topic is no remedy here: it would lack all records after the transaction.
 	remedyPauseCompaction = "pause compaction at the source until the copy has caught up, with a min.compaction.lag.ms above the age of the " +
 		"topic's oldest record; then delete the topic here to copy it again"

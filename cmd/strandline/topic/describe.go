@@ -118,6 +118,9 @@ func printTopic(s report.Topic, use ops.Use) error {
 	if s.Mirror != "" {
 		fmt.Fprintf(w, "mirror\t%s; read-only, see `strandline mirror status %[1]s --topic %s`\n", s.Mirror, s.Topic)
 	}
+	if len(s.Gaps) > 0 {
+		fmt.Fprintf(w, "gaps\t%s; the mirror's source deleted these before they were copied\n", s.Gaps)
+	}
 	if s.Attached != config.NotAttached {
 		fmt.Fprintf(w, "attached\t%s; %s\n", s.Attached, attachModeTexts[s.Attached])
 	}
