@@ -37,6 +37,13 @@ func (a *appendBuffers) free() {
 type validatedRecords struct {
 	records                []byte
 	upgraded, recompressed int // counts of records
+	lowest                 lowestTimestamp
+}
+
+// lowestTimestamp is the lowest timestamp of an append's records, if validating them has shown it.
+type lowestTimestamp struct {
+	millis int64
+	known  bool
 }
 
 // batchValidator validates produced batches and converts them to their stored format and codec.
@@ -89,7 +96,11 @@ func (v batchValidator) verifyBrokerBatches(records []byte) (validatedRecords, e
 		}
 		rest = more
 	}
-	return validatedRecords{records: records}, nil
+	out := validatedRecords{records: records}
+	if b := recordbatch.Batch(records); b.IsControl() && int(b.Bytes()) == len(records) { // a marker is one record
+		out.lowest = lowestTimestamp{b.MaxTimestamp(), true}
+	}
+	return out, nil
 }
 
 // validateClientBatch checks the one batch that a client sent. The size limit applies both
@@ -122,14 +133,15 @@ func (v batchValidator) validateClientBatch(
 		return validatedRecords{}, fmt.Errorf("%s: %w: the offset deltas are not 0, 1, 2 and so on",
 			v.name, ErrBadCompression)
 	}
+	out := validatedRecords{records: records, lowest: lowestTimestamp{found.MinTimestamp, true}}
 	if codec == b.Compression() && !found.Irregular {
-		return validatedRecords{records: records}, nil
+		return out, nil
 	}
 	if s.stored, err = b.AppendRecompressed(s.stored[:0], found, codec, level); err != nil {
 		return validatedRecords{}, mapBatchError(v.name, err)
 	}
-	return validatedRecords{records: s.stored, recompressed: int(b.RecordCount())}, v.checkBatchSize(len(s.stored),
-		settings)
+	out.records, out.recompressed = s.stored, int(b.RecordCount())
+	return out, v.checkBatchSize(len(s.stored), settings)
 }
 
 // upconvertMessageSet converts a v0 or v1 message set to as many batches as max.message.bytes requires. With

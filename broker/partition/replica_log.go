@@ -66,6 +66,10 @@ func (s *swappableLog) Append(batches []byte) (locallog.AppendInfo, error) {
 	return s.raw().Append(batches)
 }
 
+func (s *swappableLog) NoteLowestTimestamp(appendedBytes int, millis int64) {
+	s.raw().NoteLowestTimestamp(appendedBytes, millis)
+}
+
 func (s *swappableLog) Roll() (bool, error) { return s.raw().Roll() }
 
 func (s *swappableLog) RollIfDue(now time.Time) (bool, error) { return s.raw().RollIfDue(now) }

@@ -148,7 +148,7 @@ func TestGoldenObject(t *testing.T) {
 	seg := append(b1.Build(), b2.Build()...)
 	s := sample{bytes: seg, base: 40, end: 43}
 	body := readBody(t, build(t, s.source()))
-	name := filepath.Join("testdata", "object_v1.seg")
+	name := filepath.Join("testdata", "object_v1_bound.seg")
 	if *rewrite {
 		require.NoError(t, os.MkdirAll("testdata", 0o755))
 		require.NoError(t, os.WriteFile(name, body, 0o644))
@@ -156,6 +156,8 @@ func TestGoldenObject(t *testing.T) {
 	golden, err := os.ReadFile(name)
 	require.NoError(t, err)
 	require.Equal(t, golden, body)
+	golden, err = os.ReadFile(filepath.Join("testdata", "object_v1.seg")) // from before the timestamp bound
+	require.NoError(t, err)
 	x, err := segmentobject.Verify(t.Context(), storeBytes(t, golden), "k.seg", -1)
 	require.NoError(t, err)
 	f := x.Footer()

@@ -24,6 +24,8 @@
 //     whatever the size of the object. A fetch never loads the block.
 //   - S6 An object is of version 2 only if it has a key block, or is rewritten or
 //     imported.
+//   - S7 No record lies below TimestampBound. The bound is a fact about the object's
+//     bytes, so it follows them into any catalog, and no other object inherits it.
 //   - Z1 A range of the plain view below SegmentBytes is the same range of the
 //     segment that was uploaded.
 //   - Z2 A frame is checked before it is decoded, and its output afterwards. Decoding

@@ -45,7 +45,7 @@ const (
 type SectionType uint16
 
 // The section types. Types 1 to 5 form the index and are stored in this order. SectionKeys (version 2) is stored before
-// them.
+// them. The types from sectionBound to sectionMarkLast follow them, and hold the bound on the lowest timestamp.
 const (
 	SectionOffsets          SectionType = 1
 	SectionTimes            SectionType = 2
@@ -53,6 +53,8 @@ const (
 	SectionProducerSnapshot SectionType = 4
 	SectionEpochs           SectionType = 5
 	SectionKeys             SectionType = 6
+	sectionBound            SectionType = 7
+	sectionMarkLast         SectionType = 16
 )
 
 // flagMandatory marks a section that readers must not skip: a reader that does not know its type rejects the object.
@@ -83,7 +85,7 @@ type Footer struct {
 	// FirstEpoch and LastEpoch are those of the first and last batch. In a rewritten
 	// or imported object they include the batches that compaction has removed.
 	FirstEpoch, LastEpoch      cluster.LeaderEpoch
-	MinTimestamp, MaxTimestamp int64 // ms; -1: none
+	MinTimestamp, MaxTimestamp int64 // of the batch headers, in ms; -1: none. See TimestampBound.
 	RecordCount, BatchCount    int64
 	Created                    time.Time
 	SegmentBytes               int64

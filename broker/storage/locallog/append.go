@@ -71,6 +71,12 @@ func (l *Log) Append(batches []byte) (AppendInfo, error) {
 	return info, nil
 }
 
+// NoteLowestTimestamp records the lowest timestamp of the records that Append has just written, for a SealedView. The
+// writer calls it if it knows that timestamp without decoding them.
+func (l *Log) NoteLowestTimestamp(appendedBytes int, millis int64) {
+	l.active().NoteLowestTimestamp(appendedBytes, millis)
+}
+
 // openSegmentFor returns the segment that takes an append, with its file open. It sets info.Rolled if that is a new one.
 func (l *Log) openSegmentFor(info *AppendInfo, bytes int, settings *Settings) (*segment.Segment, error) {
 	if l.mustSealDamage() || l.mustRoll(l.active(), *info, bytes, settings) {

@@ -18,6 +18,8 @@ type SealedView struct {
 	Handle *disk.Handle
 	// OffsetOfMaxTimestamp is the last offset of the batch with MaxTimestamp.
 	OffsetOfMaxTimestamp cluster.Offset
+	// Lowest covers the appends up to the first one that lacked a NoteLowestTimestamp.
+	Lowest segment.LowestTimestamp
 	// OffsetIndex and TimeIndex are the whole indexes.
 	OffsetIndex []segment.OffsetEntry
 	TimeIndex   []segment.TimeEntry
@@ -88,6 +90,7 @@ func (l *Log) openSealedView(s *segmentList, i int) (_ *SealedView, err error) {
 	v := &SealedView{
 		SegmentInfo:          segmentInfoOf(seg),
 		OffsetOfMaxTimestamp: seg.Info().OffsetOfMaxTimestamp,
+		Lowest:               seg.LowestTimestamp(),
 		log:                  l,
 		segs:                 s.list[:i+1],
 	}

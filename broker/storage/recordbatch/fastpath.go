@@ -41,7 +41,7 @@ func (v *validator) checkRecordsFast(p []byte, pos int, index, count int32) (int
 		if (p[at] != 0 || at+1 != end) && !endsWithHeaders(p[:end], at) {
 			break
 		}
-		v.MaxTimestamp = max(v.MaxTimestamp, ts)
+		v.MinTimestamp, v.MaxTimestamp = min(v.MinTimestamp, ts), max(v.MaxTimestamp, ts)
 		v.largestBytes = max(v.largestBytes, size)
 		pos = end
 	}

@@ -28,8 +28,8 @@ type ValidationRules struct {
 
 // ValidationResult is what ValidateProduced learned about a batch.
 type ValidationResult struct {
-	// MaxTimestamp is the highest timestamp of the records.
-	MaxTimestamp int64
+	// MinTimestamp and MaxTimestamp are the lowest and highest timestamp of the records.
+	MinTimestamp, MaxTimestamp int64
 	// Irregular means that the compressed framing has a flaw that Java overlooks
 	// but other consumers may not. AppendRecompressed repairs it.
 	Irregular bool
@@ -59,10 +59,7 @@ func (b Batch) ValidateProduced(rules ValidationRules) (ValidationResult, error)
 	if err := b.verifyProducedHeader(); err != nil {
 		return ValidationResult{}, wrapInvalid(err)
 	}
-	e := validator{
-		ValidationResult: ValidationResult{MaxTimestamp: NoTimestamp}, times: recordTimesOf(b),
-		bounds: newTimestampBounds(b, &rules), keysRequired: rules.KeysRequired,
-	}
+	e := newValidator(b, &rules)
 	var err error
 	if b.Compression() != None {
 		err = e.checkCompressed(b, rules.RecordBytesMax)
@@ -86,6 +83,15 @@ type validator struct {
 	keysRequired bool
 	largestBytes int
 	rejected     *RejectedError
+}
+
+func newValidator(b Batch, rules *ValidationRules) validator {
+	return validator{
+		ValidationResult: ValidationResult{MinTimestamp: math.MaxInt64, MaxTimestamp: NoTimestamp},
+		times:            recordTimesOf(b),
+		bounds:           newTimestampBounds(b, rules),
+		keysRequired:     rules.KeysRequired,
+	}
 }
 
 func (v *validator) checkCompressed(b Batch, recordBytesMax int) error {
@@ -138,7 +144,8 @@ func (v *validator) checkRecords(p []byte, count int32) error {
 
 func (v *validator) checkRecord(index int32, r recordSummary) {
 	ts := v.times.at(r.timestampDelta)
-	v.MaxTimestamp, v.largestBytes = max(v.MaxTimestamp, ts), max(v.largestBytes, r.bytes)
+	v.MinTimestamp, v.MaxTimestamp = min(v.MinTimestamp, ts), max(v.MaxTimestamp, ts)
+	v.largestBytes = max(v.largestBytes, r.bytes)
 	if r.offsetDelta != index {
 		v.Misnumbered = true
 	}
