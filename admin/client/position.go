@@ -18,7 +18,8 @@ import (
 	"strandline/internal/quantity"
 )
 
-const PositionHelp = "earliest (or beginning), latest (or end), an offset, an age such as -1h, " + quantity.TimeHelp
+const PositionHelp = "earliest (or beginning), latest (or end), an offset, now, an age such as -1h, " +
+	quantity.TimeHelp
 
 // The names that Kafka's tools, kcat and librdkafka use for the two ends of a log.
 var (
@@ -68,8 +69,11 @@ func (fl *Flags) ParsePosition(flag, value string) (Position, error) {
 	return Position{AtTime, ms}, nil
 }
 
-// parseTimeOrAge also takes a time before the present, such as -1h. A number without a unit is no age.
+// parseTimeOrAge also takes now, and a time before that, such as -1h. A number without a unit is no age.
 func parseTimeOrAge(value string) (time.Time, error) {
+	if strings.EqualFold(value, "now") {
+		return time.Now(), nil
+	}
 	text, isAge := strings.CutPrefix(value, "-")
 	if !isAge || !strings.ContainsFunc(text, unicode.IsLetter) {
 		return quantity.ParseTime(value)

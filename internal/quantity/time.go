@@ -10,7 +10,7 @@ import (
 )
 
 // TimeHelp names the forms of ParseTime in help texts and messages.
-const TimeHelp = "a time with a zone, such as 2026-01-31T08:00Z, or @unix-ms"
+const TimeHelp = "a date such as 2026-03-01 (00:00 UTC), a time with a zone such as 2026-01-31T08:00Z, or @unix-ms"
 
 var (
 	// ErrNotATime reports text that does not resemble a time. A caller that takes other forms too can list them.
@@ -24,8 +24,12 @@ var (
 var timePattern = regexp.MustCompile(
 	`(?i)^(\d{4}-\d\d-\d\d)[T ](\d\d?:\d\d)(:\d\d(?:[.,]\d+)?)? ?(Z|UTC|GMT|([+-]\d\d)(?::?(\d\d))?)?$`)
 
-// ParseTime parses @ and milliseconds since 1970, or a date with a time of day and a zone. T or a space follows the
-// date, and the seconds are optional. The zone is Z, UTC, GMT, or an offset such as +01:00, +0100 or +01.
+// datePattern matches a date without a time of day.
+var datePattern = regexp.MustCompile(`^\d{4}-\d\d-\d\d$`)
+
+// ParseTime parses @ and milliseconds since 1970, a date alone, which means 00:00 UTC, or a date with a time of day and
+// a zone. T or a space follows the date, and the seconds are optional. The zone is Z, UTC, GMT, or an offset such as
+// +01:00, +0100 or +01.
 func ParseTime(text string) (time.Time, error) { return parseTime(text, true) }
 
 // ParseTimeInUTC is like ParseTime, but a time without a zone is in UTC. It is for a form field that says so.
@@ -39,6 +43,9 @@ func parseTime(text string, needsZone bool) (time.Time, error) {
 			return time.Time{}, ErrNotATime
 		}
 		return time.UnixMilli(ms).UTC(), nil
+	}
+	if datePattern.MatchString(text) {
+		text += "T00:00Z"
 	}
 	match := timePattern.FindStringSubmatch(text)
 	if match == nil {

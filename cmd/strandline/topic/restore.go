@@ -26,7 +26,7 @@ NAME may be a topic id, or a topic that was deleted since.
 
 Without --as-of, the command lists when the log start moved. Without --execute, it
 shows which offsets return and which cannot. Times are written as 2026-12-30T09:00Z,
-with a zone, or as @unix-ms.
+with a zone, as a date, which means 00:00 UTC, or as @unix-ms.
 
 All that was uploaded by --as-of returns, whatever its timestamps. Later uploads follow,
 as they were before any compaction, up to each partition's first record with a later

@@ -156,7 +156,7 @@ func timeElement(v any) template.HTML {
 func ParseTime(text string) (time.Time, error) {
 	t, err := quantity.ParseTimeInUTC(strings.TrimSpace(text))
 	if err != nil {
-		return t, usage.Errorf("the time needs a date and a time of day, as in 2026-01-31 08:00")
+		return t, usage.Errorf("the time needs a date, as in 2026-01-31 or 2026-01-31 08:00")
 	}
 	return t, nil
 }
