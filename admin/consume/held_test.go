@@ -43,11 +43,13 @@ func TestOnlyCommittedAndPlainRecordsCountAsHidden(t *testing.T) {
 		"aborted":              {[]recordbatch.Batch{write(1), write(2), end(2, abort), end(2, commit)}, false},
 		"an earlier one's end": {[]recordbatch.Batch{write(1), end(2, commit)}, false},
 	} {
-		search := committedSearch{open: map[partitionProducer]bool{}}
-		for _, b := range c.log {
-			search.visit(0, b)
+		for times, hasRecords := range map[Times]bool{AllTimes: true, {1, 2}: true, {0, 1}: false, {2, 3}: false} {
+			search := committedSearch{times: times, open: map[partitionProducer]bool{}}
+			for _, b := range c.log {
+				search.visit(0, b)
+			}
+			require.Equal(t, c.want && hasRecords, search.found, "%s, %v", name, times)
 		}
-		require.Equal(t, c.want, search.found, name)
 	}
 }
 

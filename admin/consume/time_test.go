@@ -2,6 +2,7 @@ package consume
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -24,5 +25,23 @@ func TestATimeStandsForARecordAndNotForAMarker(t *testing.T) {
 		}
 		require.NoError(t, search.failed)
 		require.Equal(t, want, search.offsets, millis)
+	}
+}
+
+func TestARangeOfTimeHasItsStartAndNotItsEnd(t *testing.T) {
+	decoded := func(millis int64) time.Time { return time.Unix(0, millis*1e6) } // as the client library does
+	const microseconds = 1_798_621_200_000_000
+	for millis, want := range map[int64][3]bool{
+		-1:           {true, false, false},
+		9:            {true, false, false},
+		10:           {false, true, false},
+		19:           {false, true, false},
+		20:           {false, false, true},
+		microseconds: {false, false, true},
+	} {
+		at := decoded(millis)
+		got := [3]bool{Times{AllTimes.From, 10}.Has(at), Times{10, 20}.Has(at), Times{20, AllTimes.Until}.Has(at)}
+		require.Equal(t, want, got, millis)
+		require.True(t, AllTimes.Has(at), millis)
 	}
 }

@@ -23,7 +23,7 @@ func TestStatusRequestsNeedTheirRights(t *testing.T) {
 		k.mayDescribe(nil)
 		for path := range endpoints {
 			open := path == report.WhoamiPath || path == report.QueuesPath || path == report.TraitsPath ||
-				path == report.RecordCountsPath
+				path == report.RecordCountsPath || path == report.OtherTimesPath
 			open = open || path == report.UndoPath || path == report.PrepareTrimPath || path == report.GroupRebalancesPath
 			assert.Equal(k, open, k.get(path).Status != http.StatusForbidden, path)
 		}
