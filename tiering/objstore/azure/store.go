@@ -40,7 +40,7 @@ func Open(cfg httpstore.Config, credentials Credentials) (_ *Store, err error) {
 	s.Session, err = httpstore.NewSession(cfg, httpstore.Protocol{
 		Scheme:        objstore.SchemeAzure,
 		Cloud:         "Azure",
-		CAVariables:   "SSL_CERT_FILE",
+		CAVariables:   []string{"SSL_CERT_FILE"},
 		Checksums:     []string{"md5"},
 		CheckResponse: s.checkResponse,
 	})

@@ -18,6 +18,8 @@ func TestTheCheckRefusesWhatOpenRefuses(t *testing.T) {
 		{URL: "gs://bucket", Endpoint: "key:sesame@127.0.0.1:1"},
 		{URL: "gs://bucket", AccessKeyID: "key", SecretAccessKey: "sesame"},
 		{URL: "azblob://acme/logs", Checksum: "sha256"},
+		{URL: "azblob://acme/logs", KMSKeyID: "AES256"},
+		{URL: "gs://bucket", KMSKeyID: "AES256"},
 	} {
 		_, err := drivers.Open(t.Context(), cfg)
 		require.Error(t, err, "%+v", cfg)

@@ -83,6 +83,7 @@ func TestOnMinIO(t *testing.T) {
 		onServer(t, m, d, quirks{deniesRaces: true, checksStorageClass: true}, true)
 		t.Run("Dialects", func(t *testing.T) { dialects(t, m, d) })
 		t.Run("KMSKey", func(t *testing.T) { kmsKey(t, m, d) })
+		t.Run("StoresOwnEncryption", func(t *testing.T) { storesOwnEncryption(t, m, d) })
 		t.Run("VersionedBuckets", func(t *testing.T) { versionedBuckets(t, m, d) })
 		t.Run("LifecycleRules", func(t *testing.T) { lifecycleRules(t, m, d) })
 		t.Run("ActionsAreThoseUsed", func(t *testing.T) { actionsAreThoseUsed(t, m, d) })

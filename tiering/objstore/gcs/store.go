@@ -33,7 +33,7 @@ func Open(cfg httpstore.Config, credentials Credentials) (*Store, error) {
 	session, err := httpstore.NewSession(cfg, httpstore.Protocol{
 		Scheme:        objstore.SchemeGCS,
 		Cloud:         "Google",
-		CAVariables:   "SSL_CERT_FILE",
+		CAVariables:   []string{"SSL_CERT_FILE"},
 		Checksums:     []string{"crc32c"},
 		CheckResponse: checkResponse,
 	})

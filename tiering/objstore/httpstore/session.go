@@ -17,8 +17,9 @@ type Protocol struct {
 	Scheme string
 	// Cloud names the store in messages if no endpoint is configured.
 	Cloud string
-	// CAVariables names the environment variables in which the driver looks for a private CA.
-	CAVariables string
+	// CAVariables names the environment variables in which the driver looks for a private CA. The file of the first
+	// that is set is read again while the session lasts.
+	CAVariables []string
 	// Checksums lists the valid values of Config.Checksum, besides auto.
 	Checksums []string
 	// CheckResponse sees each response before the client library does. An error fails the request.
@@ -30,6 +31,7 @@ type Session struct {
 	Config   Config
 	protocol Protocol
 	location objstore.Location
+	caFile   string // empty if none of the protocol's variables is set
 	// idle closes the transport's idle connections. It may be nil.
 	idle   func()
 	closed atomic.Bool
@@ -39,7 +41,7 @@ type Session struct {
 
 // NewSession checks the settings. Nothing is sent.
 func NewSession(cfg Config, protocol Protocol) (*Session, error) {
-	cfg, err := cfg.normalise(protocol.Checksums)
+	cfg, err := cfg.normalise(protocol)
 	if err != nil {
 		endpoint := config.RedactURL(cfg.Endpoint)
 		return nil, &objstore.Error{Bucket: cfg.Bucket, Endpoint: endpoint, Class: objstore.ErrInvalid, Cause: err}
@@ -47,6 +49,7 @@ func NewSession(cfg Config, protocol Protocol) (*Session, error) {
 	s := &Session{
 		Config:   cfg,
 		protocol: protocol,
+		caFile:   caFile(protocol.CAVariables),
 		location: objstore.Location{Scheme: protocol.Scheme, Bucket: cfg.Bucket, Prefix: cfg.Prefix},
 	}
 	if u, err := url.Parse(cfg.Endpoint); err == nil {
