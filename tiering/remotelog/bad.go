@@ -170,6 +170,17 @@ func (b *badObjects) clearAfterGoodRead(id cluster.SegmentID, key string, from, 
 	return true
 }
 
+// clearWithheld forgets a bad object unless it is damaged or missing.
+func (b *badObjects) clearWithheld(id cluster.SegmentID) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if !b.objects[id].withheld {
+		return false
+	}
+	delete(b.objects, id)
+	return true
+}
+
 func (b *badObjects) forget(id cluster.SegmentID) {
 	b.mu.Lock()
 	delete(b.objects, id)
@@ -234,6 +245,14 @@ func (l *Log) recordUnavailable(tp cluster.TopicPartition, seg catalog.Segment, 
 // recordGoodRead records a range that was read and checked.
 func (l *Log) recordGoodRead(seg catalog.Segment, from, to int64) {
 	if l.bad.clearAfterGoodRead(seg.ID, seg.Key, from, to) {
+		l.cfg.Logger.Info("a remote object can be read again", "key", seg.Key)
+	}
+}
+
+// recordServed records that the store has sent some of an object. That ends a refusal, but says nothing of damage.
+func (l *Log) recordServed(seg catalog.Segment) {
+	l.RecheckLater(seg.Key)
+	if l.bad.clearWithheld(seg.ID) {
 		l.cfg.Logger.Info("a remote object can be read again", "key", seg.Key)
 	}
 }

@@ -72,3 +72,52 @@ func TestOnlyAnOutagesFailureIsForgottenWithoutAnotherRead(t *testing.T) {
 		})
 	}
 }
+
+func TestARefusalThatHasEndedIsForgottenWithoutAConsumer(t *testing.T) {
+	for _, class := range []error{objstore.ErrNoBucket, objstore.ErrAccess, objstore.ErrArchived} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 16<<20)
+			r := w.replica(0, 8, 2, 16)
+			segments := w.live(r)
+			last := segments[len(segments)-1]
+			var mended atomic.Bool
+			w.store.before = func(key string, _, _ int64) error {
+				if key == last.Key && mended.Load() {
+					return nil
+				}
+				return &objstore.Error{Op: objstore.VerbGet, Key: key, Class: class}
+			}
+			w.log.Start()
+			for _, seg := range segments {
+				_, err := w.read(r, seg.Base, 1<<20)
+				require.ErrorIs(t, err, class)
+			}
+			gets := w.store.gets.Load()
+			time.Sleep(61 * time.Second) // on the fake clock
+			require.Len(t, w.log.BadObjects(), len(segments), class)
+			require.EqualValues(t, 12, w.store.gets.Load()-gets, "a fault that lasts costs few requests")
+
+			mended.Store(true)
+			time.Sleep(time.Minute)
+			require.Len(t, w.log.BadObjects(), len(segments)-1, "objects that stay refused keep no other from its turn")
+		})
+	}
+}
+
+func TestAnObjectThatIsSentAgainIsVerifiedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 16<<20)
+		r := w.replica(0, 2, 2, 16)
+		refused, damaged := w.live(r)[0], w.live(r)[1]
+		w.log.Start()
+		w.log.RecordFinding(
+			remotelog.Finding{Key: refused.Key, Partition: r.TopicPartition(), Segment: refused.ID, Withheld: true},
+		)
+		w.log.RecordFinding(remotelog.Finding{Key: damaged.Key, Partition: r.TopicPartition(), Segment: damaged.ID})
+		time.Sleep(time.Minute) // on the fake clock
+		due := w.log.FindingsToRecheck()
+		require.Len(t, due, 1)
+		require.Equal(t, refused.Key, due[0].Key)
+		require.Len(t, w.log.BadObjects(), 2, "only a verification ends a finding")
+	})
+}
