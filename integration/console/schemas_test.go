@@ -85,8 +85,11 @@ func TestRecordsByTheirSchema(t *testing.T) {
 	b.Follow(".fields .primary")
 	b.See(".problem", "field count")
 	b.Shoot("record-write-schema")
+	suggestion := `#subjects [value="` + topic + `-value"]`
+	require.Equal(t, 1, b.Count(suggestion))
 	b.Fill("[name=value]", `{"item": "cup", "count": 1}`)
 	b.Follow(".fields .primary")
+	require.Equal(t, 1, b.Count(suggestion))
 	runShownCommand(t, b)
 	written := strings.Fields(cli(t, c, "consume", topic, "--offset", "4", "--exit-at-end",
 		"--format", "%k{hex}/%v{hex} "))

@@ -74,7 +74,6 @@ func serveWrite(w http.ResponseWriter, r *http.Request) {
 		Headers:     area("headers"),
 		Tombstone:   r.PostFormValue("tombstone") != "",
 		ReadOnly:    visit.FromRequest(r).ReadOnly,
-		HasRegistry: r.PostForm.Has("schema"),
 		KeySchema:   schemaChoice{r.PostFormValue("key-schema"), r.PostFormValue("key-message")},
 		ValueSchema: schemaChoice{r.PostFormValue("schema"), r.PostFormValue("message")},
 	}
@@ -85,7 +84,7 @@ func serveWrite(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		f.TopicID, f.Traits = page.TopicID(t), traitsOf(r, f.Topic)
-		f.suggestSubjects(r)
+		f.preselectSubjects(f.suggestSubjects(r))
 	}
 	record, invalid := f.record()
 	if invalid == nil {
@@ -96,6 +95,9 @@ func serveWrite(w http.ResponseWriter, r *http.Request) {
 			f.Written, f.Err = f.write(r, record)
 		}
 	}
+	if r.Method == http.MethodPost && r.URL.Path == writePath { // a preview needs only the command
+		f.suggestSubjects(r)
+	}
 	views.Render(w, r, "write.html", page.View{
 		Title:   "Write to " + output.SafeName(f.Topic),
 		Section: page.Topics,
@@ -104,22 +106,26 @@ func serveWrite(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
-// suggestSubjects fills the form's list of registry subjects, and preselects TOPIC-key and TOPIC-value, which consumers
-// expect.
-func (f *writeForm) suggestSubjects(r *http.Request) {
+// suggestSubjects fills the form's list of registry subjects. It returns all, of which the list may lack some.
+func (f *writeForm) suggestSubjects(r *http.Request) []string {
 	ctx, cancel := context.WithTimeout(r.Context(), schemaLookupBudget)
 	defer cancel()
 	_, subjects, err := schemas.Subjects(ctx, r)
 	if f.HasRegistry = !errors.Is(err, schemas.ErrNoRegistry); f.HasRegistry {
 		f.RegistryErr = err
 	}
+	f.Subjects = subjects[:min(len(subjects), suggestedSubjectsMax)]
+	return subjects
+}
+
+// preselectSubjects chooses TOPIC-key and TOPIC-value, which consumers expect.
+func (f *writeForm) preselectSubjects(subjects []string) {
 	if slices.Contains(subjects, f.Topic+"-key") {
 		f.KeySchema.Subject = f.Topic + "-key"
 	}
 	if slices.Contains(subjects, f.Topic+"-value") {
 		f.ValueSchema.Subject = f.Topic + "-value"
 	}
-	f.Subjects = subjects[:min(len(subjects), suggestedSubjectsMax)]
 }
 
 func (f *writeForm) command(v visit.Visit, record produce.SingleRecord) string {

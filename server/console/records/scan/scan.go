@@ -32,7 +32,7 @@ type Query struct {
 	Floor    Cursor // if set, offsets below it are not read
 	Ceiling  int64  // exclusive upper bound of the offsets read; 0: none
 	Filter   Filter // nil: every record
-	Count    int    // records in a page, at least 1
+	Count    int    // records in a page; with 0, the scan only finds out whether there is one more
 	Keep     RecordLimits
 
 	// Bytes and Time (0: unlimited) limit a scan, but end it only once it has made progress. Bytes counts the fetched or
@@ -45,8 +45,8 @@ type Query struct {
 type StopReason int
 
 const (
-	AtEnd StopReason = iota // the scan reached the end of every readable partition
-	PageFull
+	AtEnd    StopReason = iota // the scan reached the end of every readable partition
+	PageFull                   // and a further record was found
 	OutOfBytes
 	OutOfTime
 )
@@ -59,13 +59,18 @@ type Page struct {
 	Bytes    int64
 	// The number of offsets before From (Behind), between From and To (Passed), and after To (Ahead), in scan direction.
 	Behind, Passed, Ahead int64
-	Failed                []Log // partitions that were not read as far as needed
+	// Failed lists the partitions that were not read as far as needed. Behind and Ahead leave them out.
+	Failed []Log
+	// Unread is the number of offsets that those have after To. If Uncounted is set, that of some is unknown.
+	Unread    int64
+	Uncounted bool
 }
 
 // partitionReader is the state of one partition in a scan.
 type partitionReader struct {
 	Log
 	from, at int64
+	located  bool // Start, End and from are known
 	// rank is a lower bound of the sort keys of this partition's unread records. It never decreases.
 	rank    int64
 	dropped bool // a record did not fit into the page, so no later one will
@@ -98,16 +103,14 @@ type scanner struct {
 // Scan reads a page. It fails only if ctx ends.
 func (t *Topic) Scan(ctx context.Context, q Query) (Page, error) {
 	s := &scanner{Query: q, began: time.Now()}
-	if q.Filter == nil {
-		s.Count++ // read one extra record to find out whether there is a next page
-	}
+	s.Count++ // read one extra record to find out whether there is a next page
 	for i, log := range t.Logs {
 		r := &partitionReader{Log: log, from: q.From.at(i), rank: math.MinInt64, window: int64(s.Count)}
 		r.bytes = int32(min(max(fetchBytesMax/len(t.Logs), 4<<10), partitionBytesMax/4))
 		if r.from == unknownOffset && r.Err == nil {
 			r.Err = errors.New("the leader did not answer when the time was looked up; start from the time again")
 		}
-		if r.Err == nil {
+		if r.located = r.Err == nil; r.located {
 			r.End = min(r.End, cmp.Or(q.Ceiling, r.End))
 			r.Start = min(max(r.Start, q.Floor.at(i)), r.End)
 			r.from = min(max(r.from, r.Start), r.End)
@@ -264,26 +267,30 @@ func (s *scanner) deferToNextPage(r *partitionReader, first, last int64) {
 func (s *scanner) page(count int) Page {
 	p := Page{Bytes: s.bytes}
 	unfinished := slices.ContainsFunc(s.readers, s.needsFetch)
+	hasMore := len(s.found) > count
 	s.trim(count)
 	for _, f := range s.found {
 		p.Records = append(p.Records, f.Record)
 	}
 	for _, r := range s.readers {
 		p.From, p.To = append(p.From, r.from), append(p.To, r.at)
-		if r.Err != nil {
-			p.Failed = append(p.Failed, r.Log)
-			continue
-		}
 		passed := s.sortKeyForDirection(r.at - r.from)
-		p.Passed = p.Passed + passed
-		p.Ahead = p.Ahead + s.offsetsLeft(r)
-		p.Behind = p.Behind + r.End - r.Start - passed - s.offsetsLeft(r)
+		p.Passed += passed
+		switch {
+		case r.Err == nil:
+			p.Ahead += s.offsetsLeft(r)
+			p.Behind += r.End - r.Start - passed - s.offsetsLeft(r)
+		case r.located:
+			p.Failed, p.Unread = append(p.Failed, r.Log), p.Unread+s.offsetsLeft(r)
+		default:
+			p.Failed, p.Uncounted = append(p.Failed, r.Log), true
+		}
 	}
 	switch {
 	case p.Ahead == 0:
 	case unfinished && s.bytes >= s.Bytes:
 		p.Ending = OutOfBytes
-	case len(p.Records) == count:
+	case hasMore:
 		p.Ending = PageFull
 	default:
 		p.Ending = OutOfTime

@@ -354,3 +354,65 @@ func filterOf(t *testing.T, place, text string) Filter {
 	require.NoError(t, err)
 	return filter
 }
+
+func TestAFailedPartitionsOffsetsAreCounted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := fakeLog{perObject: 1}
+		for offset := range int64(10) {
+			log.batches = append(log.batches, batchOf(recordbatch.None, offset, nil))
+		}
+		topic := topicOf(log, log)
+		fetch := topic.fetch
+		topic.fetch = func(
+			ctx context.Context, parts []consume.FetchPartition,
+		) ([]kmsg.FetchResponseTopicPartition, error) {
+			if parts[0].Partition == 0 && parts[0].Offset == 3 {
+				return nil, kerr.KafkaStorageError
+			}
+			return fetch(ctx, parts)
+		}
+		q := Query{Count: 5, Filter: filterOf(t, "", "absent"), Bytes: 1 << 20}
+		p, _ := topic.Scan(t.Context(), q)
+		require.Equal(t, []int64{13, 0, 7}, []int64{p.Passed, p.Ahead, p.Unread})
+		require.False(t, p.Uncounted)
+
+		topic.Logs[1].Err = errNoLeaderAnswers
+		p, _ = topic.Scan(t.Context(), q)
+		require.Equal(t, []int64{3, 0, 7}, []int64{p.Passed, p.Ahead, p.Unread})
+		require.True(t, p.Uncounted)
+	})
+}
+
+func TestAFullPageOfMatchesEndsOnlyAtAFurtherMatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := fakeLog{perObject: 1}
+		for offset, value := range []string{"a", "a", "b", "b", "a", "b"} {
+			log.batches = append(log.batches, batchOf(recordbatch.None, int64(offset), []byte(value)))
+		}
+		topic := topicOf(log)
+		fetch := topic.fetch
+		topic.fetch = func(
+			ctx context.Context, parts []consume.FetchPartition,
+		) ([]kmsg.FetchResponseTopicPartition, error) {
+			time.Sleep(time.Second)
+			return fetch(ctx, parts)
+		}
+		for _, c := range []struct {
+			query Query
+			want  StopReason
+			to    int64
+		}{
+			{Query{Count: 3}, AtEnd, 6},
+			{Query{Count: 2}, PageFull, 4},
+			{Query{Count: 2, Time: 3 * time.Second}, OutOfTime, 3},
+			{Query{From: Cursor{3}}, PageFull, 4},
+			{Query{From: Cursor{5}}, AtEnd, 6},
+		} {
+			c.query.Filter, c.query.Bytes = filterOf(t, "", "a"), 1<<20
+			p, _ := topic.Scan(t.Context(), c.query)
+			require.Len(t, p.Records, c.query.Count)
+			require.Equal(t, c.want, p.Ending, "%+v", c)
+			require.Equal(t, Cursor{c.to}, p.To, "%+v", c)
+		}
+	})
+}
