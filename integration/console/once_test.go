@@ -1,6 +1,7 @@
 package console_test
 
 import (
+	"crypto/rand"
 	"fmt"
 	"net/http"
 	"strings"
@@ -8,6 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/cdproto/page"
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 	"github.com/stretchr/testify/require"
 
 	"strandline/integration/kit"
@@ -46,6 +50,90 @@ func (ta *tab) Go(script string) {
 func (ta *tab) Value(selector string) string {
 	ta.t.Helper()
 	return eval[string](ta, `document.querySelector(`+quoted(selector)+`).value`)
+}
+
+// clickWatcher notes in the tab's storage whether the last click met a button, on a page that had only just appeared.
+const clickWatcher = `addEventListener('pointerdown', ({target}) => {
+	const age = performance.now() - performance.getEntriesByType('navigation')[0].domContentLoadedEventStart;
+	sessionStorage.metFreshButton = target.matches('main button') && age < 900;
+}, true)`
+
+// DoubleClick clicks a button with the mouse, and the same place again as soon as the outcome shows. It reports whether
+// that put the page to the test: a busy machine can take too long for a double click, and the button may have moved.
+func (ta *tab) DoubleClick(selector string) (counts bool) {
+	ta.t.Helper()
+	ta.Await(`!` + element(selector, nil) + `.disabled`)
+	at := eval[[]float64](ta, `(e => {
+		const {x, y, width, height} = e.getBoundingClientRect();
+		return [x + width / 2, y + height / 2];
+	})(`+element(selector, nil)+`)`)
+	ta.Navigating(func() { run(ta, chromedp.MouseClickXY(at[0], at[1])) })
+	run(ta, chromedp.MouseClickXY(at[0], at[1]))
+	ta.Await(`document.readyState === 'complete' && !document.querySelector('[aria-busy]')`)
+	return eval[bool](ta, `sessionStorage.metFreshButton === 'true'`)
+}
+
+func TestADoubleClickActsOnceOnAFormThatFollowsAnOutcome(t *testing.T) {
+	t.Parallel()
+	c, topic := plain(t), unique(t, "clicked")
+	c.CreateTopic(topic, 1, 3)
+	b := browse(t, c.Node(1))
+	run(b, chromedp.EmulateViewport(1920, 1200))
+	_, err := chromedp.Call(b.ctx, page.AddScriptToEvaluateOnNewDocument,
+		page.AddScriptToEvaluateOnNewDocumentParams{Source: clickWatcher})
+	require.NoError(t, err)
+	stored := func() string { return cli(t, c, "consume", topic, "--exit-at-end", "--format", "%k;") }
+	const button = ".fields .primary"
+	b.Open("/console/produce?topic=" + topic)
+	b.Reloading("[name=value]")
+
+	var key string
+	for _, before := range []struct{ partition, notice string }{{"0", ".notice.ok"}, {"7", ".problem"}} {
+		b.until("a double click meets the form after "+before.notice, func() bool {
+			b.Fill("[name=key]", "earlier")
+			b.Fill("[name=partition]", before.partition)
+			b.Follow(button)
+			b.See(before.notice)
+			key = rand.Text()
+			b.Fill("[name=key]", key)
+			b.Fill("[name=partition]", "0")
+			require.True(t, b.holds(`!document.querySelector('`+button+`').disabled`), "an edited form need not wait")
+			b.See(".command", key)
+			return b.DoubleClick(button)
+		})
+		require.Equal(t, 1, strings.Count(stored(), key))
+	}
+	b.Follow(button)
+	require.Equal(t, 2, strings.Count(stored(), key), "a later click writes the record again")
+
+	// Another form repeats itself after each error. The second click must not send it.
+	b.Open("/console/topics/create?name=" + topic)
+	b.Follow(button)
+	b.until("a double click meets the form after an error", func() bool {
+		sent := eval[int](b, `history.length`)
+		counts := b.DoubleClick(button)
+		require.True(t, !counts || eval[int](b, `history.length`) == sent+1)
+		return counts
+	})
+}
+
+func TestAFilterOutlastsABrokerThatIsDown(t *testing.T) {
+	t.Parallel()
+	c, topic := plain(t), unique(t, "unfiltered")
+	c.CreateTopic(topic, 1, 3)
+	b, link := browseFromAfar(t, c.Node(1))
+	b.Open("/console/topics")
+	b.Reloading("[type=search]")
+	link.Set(func(*http.Request) kit.Fault { return kit.Fault{Drop: true} })
+	b.Fill("[type=search]", topic)
+	b.Press(kb.Enter)
+	b.See(".unfiltered", "not applied yet", "does not answer")
+	b.Shoot("topics-unfiltered")
+	require.Equal(t, topic, b.Value("[type=search]:focus"))
+	link.Set(nil)
+	b.Await(`!document.querySelector('.unfiltered')`)
+	b.See("#topics .pager", "1 topic")
+	require.Contains(t, b.Location(), "q="+topic)
 }
 
 func TestARecordIsWrittenOnce(t *testing.T) {

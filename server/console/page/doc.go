@@ -3,7 +3,8 @@
 // connection.
 //
 // Every form that acts has the template "once", and passes ActOnce. The kept outcomes are the
-// only state of the console's pages. A form that acts on a topic also carries the topic's id.
+// only state of the console's pages. An outcome may show its form again, which forms.js keeps from
+// the second click of a double click. A form that acts on a topic also carries the topic's id.
 //
 // Markup holds no inline script or style, because the content security policy forbids both.
 // Pictures are SVG with attributes and classes. Text from users passes the template function

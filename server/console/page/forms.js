@@ -1,4 +1,5 @@
 // What every form shares: it is sent once, and keeps what was typed.
+// This script is not deferred, because a click can come as soon as a button shows.
 'use strict';
 (() => {
   const fieldsOf = form => [...form.elements].filter(e => e.name && e.type !== 'password' && !e.matches('[data-confirm]'));
@@ -71,9 +72,19 @@
     else if (fresh) form.querySelector('.actions').before(fresh);
   }
 
-  function confirmName(input) {
-    for (const button of input.form.querySelectorAll('button:not([type=button])')) {
-      button.disabled = input.value !== input.dataset.confirm;
+  // An outcome can show its form again, as a new one with the button in the same place. The second click of a double
+  // click would send it. So the forms of an outcome rest until a field is edited, or no double click can be under way.
+  const restMs = 1000; // above the slowest double click that Windows allows, and twice its default
+  let resting = 'outcome' in document.documentElement.dataset;
+  function endRest() {
+    resting = false;
+    updateButtons();
+  }
+
+  function updateButtons() {
+    for (const form of forms().filter(form => form.elements.once)) {
+      const name = form.querySelector('[data-confirm]'), unconfirmed = name !== null && name.value !== name.dataset.confirm;
+      for (const button of form.querySelectorAll('button:not([type=button])')) button.disabled = resting || unconfirmed;
     }
   }
 
@@ -85,14 +96,17 @@
     if (invalid || acts) event.preventDefault();
     if (invalid) return invalid.reportValidity();
     remember();
-    if (acts && !form.ariaBusy) act(form);
+    if (acts && !form.ariaBusy && !resting) act(form);
   });
   document.addEventListener('change', remember);
   document.addEventListener('input', ({target}) => {
-    if (target.matches('[data-confirm]')) confirmName(target);
+    endRest();
     if (target.form?.dataset.command) updateCommand(target.form);
   });
   addEventListener('pageshow', () => forms().forEach(form => { form.ariaBusy = null; })); // Back may revive a page
-  document.querySelectorAll('[data-confirm]').forEach(confirmName);
-  recall();
+  document.addEventListener('DOMContentLoaded', () => {
+    updateButtons();
+    recall();
+    if (resting) setTimeout(endRest, restMs);
+  });
 })();
