@@ -23,6 +23,7 @@ type Store struct {
 	queue      computeQueue
 	queued     prometheus.Gauge // the length of queue; may be nil
 	failed     func(Cause)      // counts a failed Accept; may be nil
+	rereader   *rereader        // nil, except for a client with files
 }
 
 // Open loads the key store and the trust store, both of which are optional for a client. Without a trust store, the
@@ -63,6 +64,9 @@ func (s *Store) ServerConfig() *tls.Config {
 // ClientConfig returns the configuration for one connection to host.
 func (s *Store) ClientConfig(host string) *tls.Config {
 	s.dials.Store(true)
+	if s.rereader != nil {
+		s.rereader.await()
+	}
 	m := s.current.Load()
 	c := m.base.Clone()
 	c.ServerName, c.RootCAs = host, m.roots

@@ -194,7 +194,7 @@ func OpenKeyStore(values map[string]string) (*keystore.Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	return keystore.Open(settings)
+	return keystore.OpenClient(settings)
 }
 
 // mechanisms are the values of sasl.mechanism.
