@@ -25,6 +25,15 @@ var (
 	errNoKeys = errors.New("no broker has stored the cluster's keys yet")
 )
 
+// unseenError is about an object that must exist, and that the store neither finds nor knows as deleted. S3 can answer
+// so for 15 minutes after a bucket's versioning is enabled. It counts as a loss only once the wait is over.
+type unseenError struct {
+	object string
+	loss   error
+}
+
+func (e unseenError) Error() string { return e.loss.Error() }
+
 // fileSet has the texts of files, by name. An object holds one as JSON.
 type fileSet map[string]string
 
@@ -70,7 +79,7 @@ func (k sharedKeys) agree(ctx context.Context, p proposal) (fileSet, error) {
 func (k sharedKeys) rejoin(ctx context.Context, trusted string) (fileSet, error) {
 	nodes, err := k.readNodes(ctx)
 	if errors.Is(err, errNoKeys) {
-		return nil, k.lostError(nodesObject, "is missing, but this node has data")
+		return nil, unseenError{nodesObject, k.lostError(nodesObject, "is missing, but this node has data")}
 	}
 	if err == nil && nodes[trustFile] != trusted {
 		return nil, k.lostError(nodesObject, "has another authority than this node's data")
@@ -87,7 +96,7 @@ func (k sharedKeys) readAuthority(ctx context.Context) (fileSet, error) {
 	name := authorityObject(nodes)
 	files, err := k.read(ctx, name, sharedAuthorityFiles)
 	if errors.Is(err, objstore.ErrNotFound) {
-		return nil, k.lostError(name, "is missing")
+		return nil, unseenError{name, k.lostError(name, "is missing")}
 	}
 	if err != nil {
 		return nil, err
@@ -103,9 +112,6 @@ func (k sharedKeys) readAuthority(ctx context.Context) (fileSet, error) {
 func (k sharedKeys) readNodes(ctx context.Context) (fileSet, error) {
 	nodes, err := k.read(ctx, nodesObject, sharedNodeFiles)
 	switch {
-	case errors.Is(err, objstore.ErrNotFound) && k.sawDeleteMarker():
-		// S3 lets a conditional write succeed over a delete marker, so a new node would split the cluster.
-		return nil, k.lostError(nodesObject, "was deleted")
 	case errors.Is(err, objstore.ErrNotFound):
 		return nil, errNoKeys
 	case err == nil && !isKeyPair(nodes[nodeKeyFile], nodes[nodeKeyFile]):
@@ -116,6 +122,10 @@ func (k sharedKeys) readNodes(ctx context.Context) (fileSet, error) {
 
 func (k sharedKeys) read(ctx context.Context, object string, names []string) (fileSet, error) {
 	text, err := objstore.ReadAll(ctx, k.store, k.store.Location().Key(object), maxObjectBytes)
+	if errors.Is(err, objstore.ErrNotFound) && k.sawDeleteMarker() {
+		// S3 lets a conditional write succeed over a delete marker, so a new node would split the cluster.
+		return nil, k.lostError(object, "was deleted")
+	}
 	if err != nil {
 		return nil, err
 	}

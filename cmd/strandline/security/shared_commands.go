@@ -202,7 +202,7 @@ func (b bucketFlags) repeat(cmd *cobra.Command, keys sharedKeys, get fileSource)
 			return files, err
 		}
 		if shown == nil || errors.Is(err, errNoKeys) != errors.Is(shown, errNoKeys) {
-			fmt.Fprintln(cmd.ErrOrStderr(), "waiting:", err)
+			fmt.Fprintln(cmd.ErrOrStderr(), "waiting:", reasonToWait(err))
 			shown = err
 		}
 		if !chans.Sleep(cmd.Context(), min(bucketPause, time.Until(end))) {
@@ -211,8 +211,16 @@ func (b bucketFlags) repeat(cmd *cobra.Command, keys sharedKeys, get fileSource)
 	}
 }
 
+// reasonToWait words an error that may pass.
+func reasonToWait(err error) string {
+	if unseen, ok := errors.AsType[unseenError](err); ok {
+		return "the store does not find " + unseen.object + ", which can pass in a new bucket"
+	}
+	return err.Error()
+}
+
 // mayPass reports whether waiting can end the error.
 func (b bucketFlags) mayPass(err error) bool {
-	return errors.Is(err, errNoKeys) || objstore.IsRetriable(err) ||
+	return errors.Is(err, errNoKeys) || errors.As(err, new(unseenError)) || objstore.IsRetriable(err) ||
 		(b.waitsForRights && errors.Is(err, objstore.ErrAccess))
 }

@@ -213,3 +213,37 @@ func TestFetchedFilesSuitTheNodesAndLastAsLongAsTheirAuthority(t *testing.T) {
 	require.NoError(t, run(o.dir))
 	require.ErrorContains(t, writeClientFolders(o, ca), "belongs to another cluster")
 }
+
+func TestAMissingObjectIsALossOnlyAfterTheWaitOrWithADeleteMarker(t *testing.T) {
+	for _, object := range []string{nodesObject, authoritiesFolder} {
+		synctest.Test(t, func(t *testing.T) {
+			keys, store := newSharedKeys()
+			nodes, err := boot(t, keys)
+			require.NoError(t, err)
+			get := fileSource(sharedKeys.readAuthority)
+			if object == nodesObject {
+				get = func(k sharedKeys, ctx context.Context) (fileSet, error) { return k.rejoin(ctx, nodes[trustFile]) }
+			}
+			var said strings.Builder
+			cmd, flags := &cobra.Command{}, bucketFlags{timeout: time.Minute}
+			cmd.SetContext(t.Context())
+			cmd.SetErr(&said)
+			store.Add(faultstore.Rule{Verb: objstore.VerbGet, Key: object + "*", Count: 2, Class: objstore.ErrNotFound})
+			_, err = flags.repeat(cmd, keys, get)
+			require.NoError(t, err)
+			require.Contains(t, said.String(), "waiting: the store does not find "+object)
+			require.NotContains(t, said.String(), "restore")
+
+			store.Add(faultstore.Rule{Verb: objstore.VerbGet, Key: object + "*", Class: objstore.ErrNotFound})
+			start := time.Now()
+			_, err = flags.repeat(cmd, keys, get)
+			require.ErrorContains(t, err, "restore its first version")
+			require.Equal(t, time.Minute, time.Since(start))
+
+			keys.sawDeleteMarker = func() bool { return true }
+			_, err = flags.repeat(cmd, keys, get)
+			require.ErrorContains(t, err, "was deleted; restore its first version")
+			require.Equal(t, time.Minute, time.Since(start))
+		})
+	}
+}
