@@ -40,12 +40,13 @@ func boxShell(t testing.TB, dir, script string, args ...string) string {
 
 // boxNetwork is a private network with a name server. The test must be kit.Isolated.
 type boxNetwork struct {
-	t       *testing.T
-	hosts   *kit.Namespaces
-	count   int32
-	search  string
-	names   sync.Map // full name with its last dot, to address
-	serving sync.Once
+	t          *testing.T
+	hosts      *kit.Namespaces
+	count      int32
+	search     string
+	names      sync.Map // full name with its last dot, to address
+	adminHosts sync.Map // name of an SRV record, to the full names that serve port 9644
+	serving    sync.Once
 }
 
 func newBoxNetwork(t *testing.T, search string) *boxNetwork {
@@ -65,7 +66,14 @@ func (n *boxNetwork) serveNames(host string) {
 			}
 			q := m.Questions[0]
 			m.Response, m.Authoritative, m.Additionals = true, true, nil
-			if address, ok := n.names.Load(q.Name.String()); !ok {
+			if hosts, ok := n.adminHosts.Load(q.Name.String()); ok {
+				for _, host := range hosts.([]string) {
+					m.Answers = append(m.Answers, dnsmessage.Resource{
+						Header: dnsmessage.ResourceHeader{Name: q.Name, Class: q.Class},
+						Body:   &dnsmessage.SRVResource{Port: 9644, Target: dnsmessage.MustNewName(host)},
+					})
+				}
+			} else if address, ok := n.names.Load(q.Name.String()); !ok {
 				m.RCode = dnsmessage.RCodeNameError
 			} else if q.Type == dnsmessage.TypeA {
 				m.Answers = []dnsmessage.Resource{{

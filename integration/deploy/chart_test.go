@@ -69,6 +69,9 @@ func TestChartIsTheSourceOfTheManifests(t *testing.T) {
 		}
 	}
 
+	require.Equal(t, "false", chartField(plain, "StatefulSet/strandline", "spec", "template", "metadata", "annotations",
+		"prometheus.io/scrape"))
+
 	// Kubernetes refuses to change these fields in an existing cluster.
 	var fixed map[string]any
 	require.NoError(
@@ -100,6 +103,10 @@ func TestChartRefuses(t *testing.T) {
 		"security.secretName=own,monitoring.serviceMonitor=true":                                      "monitoring.clientSecretName",
 		"security.secretName=own,tableWriters.a.topics={t},tableWriters.a.warehouse=s3://b/t":         "tableWriters.a.clientSecretName",
 		"security.enabled=true,external.type=NodePort,external.loadBalancerSourceRanges={10.0.0.0/8}": "does not restrict",
+
+		"security.secretName=a,security.tlsSecretName=b":          "set either",
+		"security.caConfigMapName=a":                              "needs security.tlsSecretName",
+		"security.tlsSecretName=a,monitoring.serviceMonitor=true": "monitoring.clientSecretName",
 
 		"volume.size=0Gi":                      "size",
 		"volume.size=0.0Gi":                    "size",
@@ -185,6 +192,26 @@ func TestChartEmptyTextsAndSwitches(t *testing.T) {
   schemaRegistry: {enabled: }, upgrade: {overrideReason: }, priorityClassName: `)
 	require.Equal(t, chartRender(t, "strandline", fmt.Sprintf(used, "", "", "", "")), chartRender(t, "strandline", empty))
 	require.NotEqual(t, chartRender(t, "strandline", "{}"), chartRender(t, "strandline", "zones: {lookup: false}"))
+}
+
+func TestChartAnnouncesOnlyAScrapeThatWorks(t *testing.T) {
+	t.Parallel()
+	for values, want := range map[string]string{
+		"{}":                         "false",
+		"security: {enabled: false}": "true",
+		"podAnnotations: {prometheus.io/scrape: 'true'}": "true",
+	} {
+		require.Equal(t, want, chartField(chartRender(t, "strandline", values), "StatefulSet/strandline",
+			"spec", "template", "metadata", "annotations", "prometheus.io/scrape"), values)
+	}
+}
+
+func TestChartGivesEachHookADeadline(t *testing.T) {
+	t.Parallel()
+	objects := chartRender(t, "strandline", "{}")
+	for _, hook := range []string{"security", "upgrade", "rollback", "test"} {
+		require.Equal(t, 900, chartField(objects, "Pod/strandline-"+hook+"-check", "spec", "activeDeadlineSeconds"), hook)
+	}
 }
 
 func TestChartOnOpenShift(t *testing.T) {

@@ -122,6 +122,11 @@ func TestHelmKeys(t *testing.T) {
 	)
 	log, _ := h.logs.Load(securityPod)
 	require.NotContains(t, notes+log.(string), first["strandline-admin"]["password"])
+	require.Equal(t, first["strandline-ca"]["ca.pem"], h.data("configmaps/strandline-security")["ca.crt"])
+	require.Contains(t, notes, "get configmap strandline-security")
+	// The namespace has the policy "restricted", whose warning would fail this.
+	h.kubectl("label", "namespace", "logs", "pod-security.kubernetes.io/warn=restricted")
+	h.kubectl("apply", "--dry-run=server", "-f", h.writeTopicsJob())
 	code, _ := h.call("GET", "serviceaccounts/"+securityPod, "")
 	require.Equal(t, http.StatusNotFound, code, "the account ends with the hook")
 
@@ -170,15 +175,23 @@ func TestHelmKeys(t *testing.T) {
 	}
 }
 
-// installPrevious installs 0.15's chart with its binary, and writes a record.
-func (h *helmRelease) installPrevious(flags string) {
-	binary, found := kit.EarlierBuild(h.t, lastOpenRelease)
+// writeTopicsJob saves the Job of "Declaring topics", and returns its file.
+func (h *helmRelease) writeTopicsJob() string {
+	_, job, _ := strings.Cut(repoText(h.t, "docs/kubernetes.md"), "```yaml\n")
+	job, _, _ = strings.Cut(job, "```")
+	tfWrite(h.t, h.dir+"/job.yaml", job)
+	return "job.yaml"
+}
+
+// installEarlier installs the chart of a commit with its binary, and writes a record.
+func (h *helmRelease) installEarlier(commit, flags string) {
+	binary, found := kit.EarlierBuild(h.t, commit)
 	if !found {
-		h.t.Skip("this checkout lacks 0.15")
+		h.t.Skip("this checkout lacks " + commit)
 	}
 	h.binaries = map[string]string{"strandline:previous": binary}
 	dir := h.t.TempDir()
-	boxShell(h.t, repoPath(h.t), `git archive "$1" terraform/helm | tar -x -C "$2"`, lastOpenRelease, dir)
+	boxShell(h.t, repoPath(h.t), `git archive "$1" terraform/helm | tar -x -C "$2"`, commit, dir)
 	h.chart = filepath.Join(dir, chartDir)
 	h.helm("install --set image.tag=previous" + h.store + flags)
 	h.chart = ""
@@ -213,7 +226,7 @@ func TestHelmKeepsAnOpenCluster(t *testing.T) {
 	if h == nil {
 		return
 	}
-	h.installPrevious("")
+	h.installEarlier(lastOpenRelease, "")
 	const reasons = " --set upgrade.overrideReason=a,security.convertReason=a"
 	h.refused("upgrade"+h.store, keepOpen)
 	h.refused("upgrade --no-hooks"+h.store+reasons, keepOpen)
@@ -254,12 +267,12 @@ func TestHelmKeepsTheUsersKeys(t *testing.T) {
 	if h == nil {
 		return
 	}
-	script := strings.Replace(manualBlocks(t, "TLS and logins")[0], ".svc'", ".svc,*.lb.test'", 1)
+	script := strings.Replace(manualBlocks(t, "TLS and logins")[0], "$NAMES", "$NAMES,*.lb.test", 1)
 	boxShell(t, h.dir, `export KUBECONFIG=config HOME=$PWD PATH=$1:$2:$PATH`+script,
 		h.image.Root+"/usr/bin", filepath.Dir(deployTool(t, "kubectl")))
 	own := h.must("GET", "secrets/strandline-security", "")
 	const external = " --set external.type=LoadBalancer"
-	h.installPrevious(" --set security.enabled=true" + external)
+	h.installEarlier(lastOpenRelease, " --set security.enabled=true"+external)
 
 	h.refused("upgrade --set upgrade.overrideReason=a"+h.store+helmOpen, keepSecured)
 	h.refused("upgrade --set tableWriters.a.topics={t},tableWriters.a.warehouse=w"+h.store+external,
@@ -270,10 +283,55 @@ func TestHelmKeepsTheUsersKeys(t *testing.T) {
 	h.client.requireLogin(h.dir+"/security", "strandline-external.lb.test:9095")
 	require.Equal(t, own, h.must("GET", "secrets/strandline-security", ""))
 	require.Empty(t, h.keys())
+	require.Equal(t, h.secret("strandline-security")["ca.pem"], h.data("configmaps/strandline-security")["ca.crt"])
 
 	// The chart of 0.15 leaves no record.
 	h.stopAfter(func() { h.helm("uninstall") })
 	h.must("DELETE", "configmaps/strandline-security", "")
 	h.refused("install --no-hooks"+h.store+helmOpen, keepSecured)
 	h.hookRefuses(helmOpen, keepSecured)
+}
+
+// A secured cluster of the previous release gets the new names under its authority, and can go back.
+func TestHelmUpgradesASecuredCluster(t *testing.T) {
+	kit.OnlyLong(t)
+	h := newHelmRelease(t)
+	if h == nil {
+		return
+	}
+	h.installEarlier(kit.PreviousRelease, "")
+	before := h.keys()
+	h.helm("upgrade" + h.store)
+	h.await(3, 3)
+	h.requireRecord()
+	after := h.keys()
+	delete(before["strandline-security"], "node.pem")
+	delete(after["strandline-security"], "node.pem")
+	require.Equal(t, before, after)
+	require.Equal(t, before["strandline-ca"]["ca.pem"], h.data("configmaps/strandline-security")["ca.crt"])
+	h.requireLogin("strandline-1.strandline:9092")
+	h.requireScrapes()
+
+	h.helm("rollback 1")
+	h.await(3, 6)
+	h.requireRecord()
+}
+
+// requireScrapes runs Prometheus with the job of "Tables and monitoring", and with the pods' name server.
+func (h *helmRelease) requireScrapes() {
+	var pods []string
+	for name := range h.pods {
+		pods = append(pods, name+".strandline.logs.svc.cluster.local.")
+	}
+	h.network.adminHosts.Store("_admin._tcp.strandline.logs.svc.cluster.local.", pods)
+	for name, text := range h.secret("strandline-prometheus") {
+		tfWrite(h.t, h.dir+"/strandline/"+name, text)
+	}
+	job := strings.ReplaceAll(manualBlocks(h.t, "Tables and monitoring")[1], " /strandline/", " "+h.dir+"/strandline/")
+	prometheus := kit.StartPrometheusWith(h.t, "global: {scrape_interval: 3s}\nscrape_configs:"+job,
+		"unshare", "--mount", "sh", "-c", `mount --bind "$0" /etc/resolv.conf && exec "$@"`, h.client.Root+"/etc/resolv.conf")
+	h.until("Prometheus scrapes each broker", func() bool {
+		up, _ := prometheus.Query(`count(strandline_build_info{job="strandline"})`)
+		return slices.Equal(up, []float64{3})
+	})
 }

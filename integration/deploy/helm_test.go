@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -255,12 +256,8 @@ func TestHelmSecured(t *testing.T) {
 	h.requireLogin("strandline.kafka.test:9095")
 
 	// The manual's Job has the administrator's Secret.
-	_, job, _ := strings.Cut(repoText(t, "docs/kubernetes.md"), "```yaml\n")
-	job, _, _ = strings.Cut(job, "```")
-	tfWrite(t, h.dir+"/job.yaml", job)
 	h.network.names.Store("strandline-bootstrap.logs.svc.cluster.local.", h.pods["strandline-0"].box.address)
-	h.kubectl("label", "namespace", "logs", "pod-security.kubernetes.io/enforce-")
-	h.kubectl("apply", "-f", "job.yaml")
+	h.kubectl("apply", "-f", h.writeTopicsJob())
 	h.until("the Job has run", func() bool { return h.jobHasRun })
 	h.jobHasRun = false
 	require.Contains(t, h.exec("topic list"), "orders")
@@ -318,6 +315,8 @@ func TestHelmTakesOver(t *testing.T) {
 	h.await(4, 4)
 	require.Contains(t, h.brokers(), "zone-1 strandline-1.strandline.logs.svc:9092")
 
+	lastThatRan := regexp.MustCompile(`REVISION: (\d+)`).FindStringSubmatch(h.helm("status"))[1]
+	h.refused("upgrade --reuse-values --set image.tag=missing,brokers=3", "cluster drain 3")
 	h.pending = "strandline-3"
 	h.helm("upgrade --reuse-values --set image.tag=missing")
 	awaitImage := func(image string) {
@@ -328,7 +327,7 @@ func TestHelmTakesOver(t *testing.T) {
 	}
 	awaitImage("strandline:missing")
 	h.refused("test", "the cluster is not healthy")
-	h.helm("rollback")
+	h.helm("rollback " + lastThatRan)
 	awaitImage("strandline:local")
 	h.pending = ""
 	h.await(4, 5)

@@ -41,12 +41,31 @@ type kubePod struct {
 
 type kubeVolume struct {
 	Name                  string
-	ConfigMap             struct{ Name string }
-	Secret                struct{ SecretName string }
+	ConfigMap, Secret     kubeFiles
 	PersistentVolumeClaim struct{ ClaimName string }
 	EmptyDir              *struct{}
 	Projected             struct{ Sources []kubeVolume }
 	ServiceAccountToken   struct{ Path string }
+}
+
+// kubeFiles is the ConfigMap or Secret of a volume. Only a Secret outside a projection has a SecretName.
+type kubeFiles struct {
+	Name, SecretName string
+	Items            []struct{ Key, Path string }
+}
+
+// of returns the files that the volume takes of an object's data.
+func (f kubeFiles) of(data map[string]string) map[string]string {
+	if f.Items == nil {
+		return data
+	}
+	files := map[string]string{}
+	for _, item := range f.Items {
+		if text, found := data[item.Key]; found {
+			files[item.Path] = text
+		}
+	}
+	return files
 }
 
 type kubeContainer struct {
@@ -240,10 +259,10 @@ func (k *kubelet) launch(pod kubePod) (*box, *boxProcess) {
 func (k *kubelet) mount(b *box, pod kubePod, v kubeVolume, at string) {
 	var files map[string]string
 	switch claim, group := v.PersistentVolumeClaim.ClaimName, fmt.Sprint(pod.Spec.SecurityContext.FSGroup); {
-	case v.Secret.SecretName != "":
-		files = k.secret(v.Secret.SecretName)
+	case v.Secret.SecretName+v.Secret.Name != "":
+		files = v.Secret.of(k.secret(v.Secret.SecretName + v.Secret.Name))
 	case v.ConfigMap.Name != "":
-		files = k.data("configmaps/" + v.ConfigMap.Name)
+		files = v.ConfigMap.of(k.data("configmaps/" + v.ConfigMap.Name))
 	case v.ServiceAccountToken.Path != "":
 		var response struct{ Status struct{ Token string } }
 		require.NoError(k.t,

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -38,16 +39,17 @@ func StartPrometheus(t testing.TB, target string) *Prometheus {
 	return StartPrometheusWith(t, text)
 }
 
-// StartPrometheusWith starts a Prometheus with the text as its configuration.
-func StartPrometheusWith(t testing.TB, text string) *Prometheus {
+// StartPrometheusWith starts a Prometheus with the text as its configuration, under a wrapper if one is given.
+func StartPrometheusWith(t testing.TB, text string, wrapper ...string) *Prometheus {
 	t.Helper()
 	program, dir, addr := prometheusProgram(t, "prometheus"), t.TempDir(), FreeAddr(t)
 	file := filepath.Join(dir, "prometheus.yml")
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command(program, "--config.file="+file, "--storage.tsdb.path="+filepath.Join(dir, "data"),
-		"--web.listen-address="+addr)
+	line := append(slices.Clone(wrapper), program, "--config.file="+file,
+		"--storage.tsdb.path="+filepath.Join(dir, "data"), "--web.listen-address="+addr)
+	cmd := exec.Command(line[0], line[1:]...)
 	if err := StartChild(cmd); err != nil {
 		t.Fatal(err)
 	}

@@ -36,6 +36,8 @@ spec:
     metadata:
       annotations:
         prometheus.io/scheme: https
+        # A scrape needs a certificate. docs/kubernetes.md has a job with one.
+        prometheus.io/scrape: "false"
     spec:
       containers:
         - name: strandline

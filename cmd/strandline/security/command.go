@@ -148,7 +148,7 @@ var (
 	hostName   = regexp.MustCompile(`^(\*\.)?[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?$`)
 	clientName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$`)
 	// reservedNamePattern matches the names that no client may have. It ignores case, as some file systems do.
-	reservedNamePattern = regexp.MustCompile(`(?i)^(ca|node-\d+|` + adminName + `|` + nodeName + `)$`)
+	reservedNamePattern = regexp.MustCompile(`(?i)^(ca|node-\d+|` + adminName + `|` + NodeName + `)$`)
 )
 
 func (o *options) applyArgs(args, nodes []string) (err error) {
@@ -167,7 +167,7 @@ func (o *options) applyArgs(args, nodes []string) (err error) {
 	for _, name := range o.clients {
 		if !clientName.MatchString(name) || reservedNamePattern.MatchString(name) {
 			return usage.Errorf("--client %s: want up to 64 letters, digits and . _ @ -, other than ca, %s, %s and node-ID",
-				output.ShellQuote(name), adminName, nodeName)
+				output.ShellQuote(name), adminName, NodeName)
 		}
 	}
 	for _, text := range nodes {

@@ -4,12 +4,16 @@ import (
 	"bytes"
 	"crypto/rand"
 	"crypto/tls"
+	"encoding/pem"
 	"errors"
 	"fmt"
+	"maps"
 	"path"
+	"strings"
 	"time"
 
 	"strandline/admin/authority"
+	"strandline/internal/textfile"
 )
 
 const passwordFile = "password"
@@ -32,19 +36,22 @@ func NewAuthority(now time.Time) (Folder, error) {
 	}, err
 }
 
-// IssueNodes returns the nodes' folder. f must come from NewAuthority.
-func (f Folder) IssueNodes(site Site, now time.Time) (Folder, error) {
+// IssueNodes returns the nodes' folder with a new certificate. It keeps the other files of their former folder, which
+// the user may have changed, as by trusting a second authority. f must come from NewAuthority.
+func (f Folder) IssueNodes(site Site, former Folder, now time.Time) (Folder, error) {
 	s, err := f.setup(site, now)
 	if err != nil {
 		return nil, err
 	}
-	store, err := s.newKeyStore(nodeName, s.voters[0].certificateHosts())
-	return Folder{
-		trustFile:   s.ca.Certificate,
-		nodeKeyFile: store,
-		usersFile:   s.initialUsers(),
-		serverFile:  s.serverProperties(s.voters[0], true, site.Dir),
-	}, err
+	store, err := s.newKeyStore(NodeName, s.voters[0].certificateHosts())
+	nodes := Folder{
+		trustFile:  s.ca.Certificate,
+		usersFile:  s.initialUsers(),
+		serverFile: s.serverProperties(s.voters[0], true, site.Dir),
+	}
+	maps.Copy(nodes, former)
+	nodes[nodeKeyFile] = store
+	return nodes, err
 }
 
 // IssueClient returns the folder of User:CN=name. f must come from NewAuthority.
@@ -93,13 +100,42 @@ func (f Folder) Trusts(other Folder) bool {
 	return len(other[trustFile]) > 0 && bytes.Contains(f[trustFile], other[trustFile])
 }
 
-// NodeNames returns the DNS names in the certificate of a node's folder. A damaged one has none.
+// IsOfNode reports whether f has a node's settings.
+func (f Folder) IsOfNode() bool { return len(f[serverFile]) > 0 }
+
+// Authorities returns the certificates that f trusts.
+func (f Folder) Authorities() string { return Certificates(f[trustFile]) }
+
+// Certificates returns the certificates of a PEM file, without any key or other text.
+func Certificates(file []byte) string {
+	var text strings.Builder
+	for block, rest := pem.Decode([]byte(textfile.Text(file))); block != nil; block, rest = pem.Decode(rest) {
+		if block.Type == "CERTIFICATE" {
+			text.Write(pem.EncodeToMemory(block))
+		}
+	}
+	return text.String()
+}
+
+// NodeNames returns the names and addresses in the certificate of a node's folder. A damaged one has none.
 func (f Folder) NodeNames() []string {
 	pair, err := tls.X509KeyPair(f[nodeKeyFile], f[nodeKeyFile])
 	if err != nil {
 		return nil
 	}
-	return pair.Leaf.DNSNames
+	names := pair.Leaf.DNSNames
+	for _, address := range pair.Leaf.IPAddresses {
+		names = append(names, address.String())
+	}
+	return names
+}
+
+// HasIssued reports whether f holds the authority that signed the certificate of a node's folder.
+func (f Folder) HasIssued(nodes Folder) bool {
+	store := f[path.Base(authorityFile)]
+	ca, caErr := tls.X509KeyPair(store, store)
+	node, nodeErr := tls.X509KeyPair(nodes[nodeKeyFile], nodes[nodeKeyFile])
+	return caErr == nil && nodeErr == nil && node.Leaf.CheckSignatureFrom(ca.Leaf) == nil
 }
 
 // ConnectsTo reports whether a client's folder has a key, and leads to that site.

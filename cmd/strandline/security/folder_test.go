@@ -12,10 +12,10 @@ func TestFoldersHaveTheFilesOfInit(t *testing.T) {
 	require.NoError(t, run(dir, "--node=0=a.example,*.b.example", "--node-dir=/keys"))
 	ca, err := NewAuthority(now)
 	require.NoError(t, err)
-	nodes, err := ca.IssueNodes(site, now)
+	nodes, err := ca.IssueNodes(site, nil, now)
 	require.NoError(t, err)
 	require.Equal(t, contents(t, dir)["node-0/server.properties"], string(nodes[serverFile]))
-	require.ElementsMatch(t, []string{"a.example", "*.b.example", "localhost"}, nodes.NodeNames())
+	require.ElementsMatch(t, []string{"a.example", "*.b.example", "localhost", "127.0.0.1"}, nodes.NodeNames())
 
 	admin, err := ca.IssueClient(adminName, site, now)
 	require.NoError(t, err)
@@ -30,6 +30,6 @@ func TestFoldersHaveTheFilesOfInit(t *testing.T) {
 	require.False(t, nodes.Trusts(other))
 	require.False(t, nodes.Trusts(nil))
 	delete(other, passwordFile)
-	_, err = other.IssueNodes(site, now)
+	_, err = other.IssueNodes(site, nil, now)
 	require.ErrorContains(t, err, "password is missing")
 }

@@ -23,8 +23,8 @@ import (
 const (
 	adminName      = "admin"
 	adminMechanism = "SCRAM-SHA-512"
-	// nodeName is the certificate subject of every node, so a new node needs no change on the others.
-	nodeName = "strandline-node"
+	// NodeName is the certificate subject of every node, so a new node needs no change on the others.
+	NodeName = "strandline-node"
 
 	authorityDays = 3650
 	maxVoters     = 3
@@ -180,7 +180,7 @@ func (s *clusterSetup) nodeFiles(n node) ([]file, error) {
 	if err := s.checkServerProperties(n, properties); err != nil {
 		return nil, err
 	}
-	files, err := s.keyAndTrustStores(n.folder(), nodeKeyFile, nodeName, n.certificateHosts())
+	files, err := s.keyAndTrustStores(n.folder(), nodeKeyFile, NodeName, n.certificateHosts())
 	return append(files,
 		file{n.folder() + "/" + usersFile, s.initialUsers()},
 		file{n.folder() + "/" + serverFile, properties},

@@ -63,7 +63,7 @@ sasl.scram.initial.users.file=%[9]s
 
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:` + adminName + `;User:CN=` + adminName + `
-node.principals=User:CN=` + nodeName + `
+node.principals=User:CN=` + NodeName + `
 
 # Metrics and status pages need a listed certificate. /livez and /readyz need none.
 # The console at this address takes the password or the certificate of any user.

@@ -6,7 +6,7 @@ metadata:
 data:
   # Commands in a pod show the node's certificate.
   client.properties: |
-    {{- include "strandline.clientProperties" "node.pem" | nindent 4 }}
+    {{- include "strandline.clientProperties" (list . "node.pem") | nindent 4 }}
 ---
 apiVersion: v1
 kind: Service
@@ -33,6 +33,8 @@ spec:
     metadata:
       annotations:
         prometheus.io/scheme: https
+        # A scrape needs a certificate. docs/kubernetes.md has a job with one.
+        prometheus.io/scrape: "false"
     spec:
       containers:
         - name: strandline

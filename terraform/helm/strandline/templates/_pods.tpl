@@ -54,6 +54,12 @@ securityContext:
 terminationMessagePolicy: FallbackToLogsOnError
 {{- end }}
 
+{{/* Without a deadline, Argo CD would wait for ever for a hook that cannot pull its image. */}}
+{{- define "strandline.hookLife" -}}
+restartPolicy: Never
+activeDeadlineSeconds: 900
+{{- end }}
+
 {{- define "strandline.smallResources" -}}
 resources:
   requests: {cpu: 10m, memory: 64Mi}
@@ -83,22 +89,51 @@ A key file still comes first.
 - secretRef: {name: {{ .Values.store.secretName | default (print (include "strandline.name" .) "-store") | toYaml }}, optional: {{ not .Values.store.secretName }}}
 {{- end }}
 
+{{/* The user's Secret with the brokers' keys, or nothing. */}}
+{{- define "strandline.ownSecret" -}}
+{{- with .Values.security -}}
+{{- if and .secretName .tlsSecretName }}{{ fail "set either security.secretName or security.tlsSecretName" }}{{ end -}}
+{{- if and .caConfigMapName (not .tlsSecretName) }}{{ fail "security.caConfigMapName needs security.tlsSecretName" }}{{ end -}}
+{{ .secretName | default .tlsSecretName | default "" }}
+{{- end -}}
+{{- end }}
+
 {{- define "strandline.nodesSecret" -}}
-{{ .Values.security.secretName | default (print (include "strandline.name" .) "-security") | toYaml }}
+{{ include "strandline.ownSecret" . | default (print (include "strandline.name" .) "-security") | toYaml }}
 {{- end }}
 
 {{/* A client's Secret. The arguments are the root context, the client's name, the path of its values, and those values. */}}
 {{- define "strandline.clientSecret" -}}
 {{- $own := (last .).clientSecretName -}}
-{{- if and (not $own) (first .).Values.security.secretName -}}
-{{- fail (printf "with security.secretName, the chart issues no certificates: set %s.clientSecretName" (index . 2)) -}}
+{{- if and (not $own) (include "strandline.ownSecret" (first .)) -}}
+{{- fail (printf "with your own keys, the chart issues no certificates: set %s.clientSecretName" (index . 2)) -}}
 {{- end -}}
 {{ $own | default (print (include "strandline.name" (first .)) "-" (index . 1)) | quote }}
 {{- end }}
 
+{{/* The sources of a projected volume with a TLS Secret. The arguments are the root context and the Secret's name. */}}
+{{- define "strandline.tlsSources" -}}
+{{- $ca := (first .).Values.security.caConfigMapName -}}
+- secret:
+    name: {{ last . }}
+    {{- if $ca }}
+    items: [{key: tls.crt, path: tls.crt}, {key: tls.key, path: tls.key}]
+- configMap: {name: {{ quote $ca }}, items: [{key: ca.crt, path: ca.crt}]}
+    {{- end }}
+{{- end }}
+
+{{/* A TLS Secret lacks a node's settings, so the chart adds them. Hooks run before that ConfigMap exists. */}}
 {{- define "strandline.securityVolume" -}}
 - name: security
+{{- if .Values.security.tlsSecretName }}
+  projected:
+    defaultMode: 0440
+    sources:
+      {{- include "strandline.tlsSources" (list . (include "strandline.nodesSecret" .)) | nindent 6 }}
+      - configMap: {name: {{ include "strandline.name" . }}, optional: true, items: [{key: security.properties, path: server.properties}]}
+{{- else }}
   secret: {secretName: {{ include "strandline.nodesSecret" . }}, defaultMode: 0440}
+{{- end }}
 {{- end }}
 
 {{- define "strandline.securityMount" -}}

@@ -24,11 +24,16 @@ spec:
       scheme: https
       tlsConfig:
         serverName: {{ $name }}-bootstrap.{{ .Release.Namespace }}.svc
+        {{- $tls := not (empty .Values.security.tlsSecretName) }}
         ca:
-          secret: {name: {{ $secret }}, key: ca.pem}
+          {{- with .Values.security.caConfigMapName }}
+          configMap: {name: {{ quote . }}, key: ca.crt}
+          {{- else }}
+          secret: {name: {{ $secret }}, key: {{ ternary "ca.crt" "ca.pem" $tls }}}
+          {{- end }}
         cert:
-          secret: {name: {{ $secret }}, key: client.pem}
-        keySecret: {name: {{ $secret }}, key: client.pem}
+          secret: {name: {{ $secret }}, key: {{ ternary "tls.crt" "client.pem" $tls }}}
+        keySecret: {name: {{ $secret }}, key: {{ ternary "tls.key" "client.pem" $tls }}}
       {{- end }}
 {{- if .Values.tableWriters }}
 ---
