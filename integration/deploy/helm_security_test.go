@@ -328,8 +328,16 @@ func (h *helmRelease) requireScrapes() {
 		tfWrite(h.t, h.dir+"/strandline/"+name, text)
 	}
 	job := strings.ReplaceAll(manualBlocks(h.t, "Tables and monitoring")[1], " /strandline/", " "+h.dir+"/strandline/")
-	prometheus := kit.StartPrometheusWith(h.t, "global: {scrape_interval: 3s}\nscrape_configs:"+job,
-		"unshare", "--mount", "sh", "-c", `mount --bind "$0" /etc/resolv.conf && exec "$@"`, h.client.Root+"/etc/resolv.conf")
+	prometheus := kit.StartPrometheusWith(
+		h.t,
+		"global: {scrape_interval: 3s}\nscrape_configs:"+job,
+		"unshare",
+		"--mount",
+		"sh",
+		"-c",
+		`mount --bind "$0" /etc/resolv.conf && exec "$@"`,
+		h.client.Root+"/etc/resolv.conf",
+	)
 	h.until("Prometheus scrapes each broker", func() bool {
 		up, _ := prometheus.Query(`count(strandline_build_info{job="strandline"})`)
 		return slices.Equal(up, []float64{3})

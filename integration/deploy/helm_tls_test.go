@@ -80,7 +80,12 @@ sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule require
 	require.NoError(t, unix.Renameat2(unix.AT_FDCWD, mounted+"renewed", unix.AT_FDCWD, mounted+"strandline",
 		unix.RENAME_EXCHANGE))
 	h.until("the broker shows the renewed certificate", func() bool {
-		shown := boxShell(t, "", `openssl s_client -connect "$1:9092" </dev/null 2>/dev/null | openssl x509`, broker.address)
+		shown := boxShell(
+			t,
+			"",
+			`openssl s_client -connect "$1:9092" </dev/null 2>/dev/null | openssl x509`,
+			broker.address,
+		)
 		return strings.HasPrefix(renewed["tls.crt"], shown)
 	})
 

@@ -23,8 +23,12 @@ func tlsKeys() []Key {
 	const formats = "JKS, PKCS12 or PEM. The content decides among them, and any other type is refused."
 	const noJava = "TLS is Go's, without Java's providers and algorithms"
 	return []Key{
-		perListener(optionalKey("ssl.keystore.location", String, nil,
-			"File with the private key and its certificates, or a tls.crt beside its tls.key. It is reloaded when it changes.")),
+		perListener(optionalKey(
+			"ssl.keystore.location",
+			String,
+			nil,
+			"File with the private key and its certificates, or a tls.crt beside its tls.key. It is reloaded when it changes.",
+		)),
 		perListener(optionalKey("ssl.keystore.password", Password, nil, "Password of a PKCS12 or JKS key store.")),
 		perListener(defineKey("ssl.keystore.type", String, "JKS", nil, formats)),
 		perListener(optionalKey("ssl.key.password", Password, nil,

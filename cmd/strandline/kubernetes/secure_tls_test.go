@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"crypto/x509"
 	"testing"
 	"time"
 
@@ -82,5 +83,22 @@ func TestTLSSecretRule(t *testing.T) {
 				require.Equal(t, string(ca.Certificate), w.authorities(s))
 			}
 		})
+	}
+}
+
+// Some issuers give only `server auth` by default, and others no usages, which allows all.
+func TestANodeIsBothServerAndClient(t *testing.T) {
+	for want, usages := range map[int][][]x509.ExtKeyUsage{
+		0: {nil, {x509.ExtKeyUsageAny}, {x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth}},
+		1: {{x509.ExtKeyUsageServerAuth}, {x509.ExtKeyUsageClientAuth}},
+	} {
+		w := defaultWish()
+		leaf := certificate(
+			t,
+			state{}.after(mustPlan(t, w, state{}, installedAt)...).secrets["s-security"].files["node.pem"],
+		)
+		for _, leaf.ExtKeyUsage = range usages {
+			require.Len(t, w.certificateFaults(leaf), want, leaf.ExtKeyUsage)
+		}
 	}
 }
