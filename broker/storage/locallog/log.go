@@ -268,6 +268,8 @@ type SegmentInfo struct {
 	Bytes      int64
 	// MaxTimestamp is the segment's greatest timestamp, or -1 if it has none.
 	MaxTimestamp int64
+	// OldestPublished is as in segment.Info. The segment may have older records.
+	OldestPublished int64
 	// Created is when the segment's first batch was written. After a restart it is that
 	// batch's timestamp, or the time of the last write if that is earlier.
 	Created time.Time
@@ -279,13 +281,14 @@ type SegmentInfo struct {
 func segmentInfoOf(s *segment.Segment) SegmentInfo {
 	i := s.Info()
 	return SegmentInfo{
-		Base:         i.Base,
-		Next:         i.Next,
-		Bytes:        i.Bytes,
-		MaxTimestamp: i.MaxTimestamp,
-		Created:      i.Created,
-		Modified:     i.Modified,
-		Sealed:       i.Sealed,
+		Base:            i.Base,
+		Next:            i.Next,
+		Bytes:           i.Bytes,
+		MaxTimestamp:    i.MaxTimestamp,
+		OldestPublished: i.OldestPublished,
+		Created:         i.Created,
+		Modified:        i.Modified,
+		Sealed:          i.Sealed,
 	}
 }
 
