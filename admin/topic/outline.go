@@ -31,7 +31,7 @@ type PartitionOutline struct {
 	ISR            []int32            `json:"isr"`
 }
 
-// ReadOutline is for a user to whom Status is denied.
+// ReadOutline is for Apache Kafka, and for a user to whom Status is denied.
 func ReadOutline(ctx context.Context, c *client.Flags, name string) (o Outline, err error) {
 	t, err := c.FindTopic(ctx, name)
 	if err != nil {

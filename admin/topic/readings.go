@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"time"
 
 	"strandline/admin/output"
 	"strandline/admin/units"
@@ -38,5 +37,5 @@ func (t TrimOptions) ageReading(beforeMs int64) string {
 		return ""
 	}
 	return fmt.Sprintf("--older-than %s means older than %s, so before %s",
-		t.OlderThan, units.Millis(age.Milliseconds()), time.UnixMilli(beforeMs).UTC().Format(time.RFC3339))
+		t.OlderThan, units.Millis(age.Milliseconds()), TimeText(beforeMs))
 }

@@ -44,6 +44,8 @@ type Shortening struct {
 	Values, Losses []string
 	// Kept says how long the object store keeps the discarded records, if it does.
 	Kept string
+	// Before has the topic's configs, if PreviewShortening has read them.
+	Before Settings
 }
 
 // PreviewShortening describes what a change of a topic's configs discards. If the broker would refuse such a change,
@@ -65,6 +67,7 @@ func PreviewShortening(ctx context.Context, c *client.Flags, name string, change
 		return s, err
 	default:
 		s = settings.shortening(change)
+		s.Before = settings
 		if undo, discards := settings.PreviewUndo(ctx, c, name, change); discards {
 			s.addUndo(undo)
 		}

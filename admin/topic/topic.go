@@ -254,13 +254,12 @@ func checkDeletedKeys(ctx context.Context, adm *kadm.Client, name string, keys [
 }
 
 // Status fetches a topic's status. If it uses the admin listener, it checks the topic id against the bootstrap
-// server's. That detects a listener of another cluster.
+// server's. That detects a listener of another cluster. Apache Kafka gives client.ErrStatusUnsupported.
 func Status(ctx context.Context, c *client.Flags, name string) (s report.Topic, err error) {
 	path := report.TopicPath + "?topic=" + url.QueryEscape(name)
 	if c.Admin == "" {
-		if err = c.GetStatus(ctx, path, &s); !errors.Is(err, client.ErrStatusUnsupported) {
-			return s, err
-		}
+		err = c.GetStatus(ctx, path, &s)
+		return s, err
 	}
 	t, err := c.FindTopic(ctx, name)
 	if err != nil {

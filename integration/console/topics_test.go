@@ -63,7 +63,7 @@ func TestTopicListSortsAndFilters(t *testing.T) {
 	writer := c.Client(kgo.DefaultProduceTopic(small))
 	b.until("the topic shows traffic", func() bool {
 		require.NoError(t, writer.ProduceSync(t.Context(), kgo.StringRecord("cart")).FirstErr())
-		return b.holds(`document.querySelector('#topics tbody tr:first-child td:nth-child(7):not(.muted)')`) ||
+		return b.holds(`document.querySelector('#topics tbody tr:first-child td:nth-child(8):not(.muted)')`) ||
 			b.Open(b.Location()) == 0
 	})
 	b.Shoot("topics")
@@ -258,6 +258,7 @@ func TestTopicsFollowTheACLs(t *testing.T) {
 	b.Follow("td a", seen)
 	b.Reloading("#readers", "No group")
 	b.See("#partitions .denied", "Describe on the cluster")
+	require.NotContains(t, b.Text("#about"), "Oldest record\nunknown")
 	b.Shoot("topic-denied")
 	b.Follow(".tabs a", "Configs")
 	b.See(".denied", "TOPIC_AUTHORIZATION_FAILED")
@@ -298,6 +299,7 @@ func TestTopicsWithABrokerDown(t *testing.T) {
 	b.Follow("td a", "stranded")
 	b.Reloading("#readers", "readers", "at least 12")
 	b.Reloading("#partitions", "Offsets unknown")
+	b.See("#oldest", "unknown: not every partition has a leader")
 	b.Shoot("topic-degraded")
 	b.Follow(".notice a", "1 partition is offline")
 	require.Equal(t, 1, b.Count(".strips tbody tr"))

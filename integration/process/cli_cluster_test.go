@@ -55,7 +55,7 @@ func TestCommandsReachTheGivenCluster(t *testing.T) {
 	bare := shell{kit.Start(t, map[string]string{"admin.listeners": ""}), t}
 	bare.does("", "tier", "ls")
 	bare.does("", "topic", "create", "t")
-	require.Regexp(t, `\nt +1 +0 B +0 B\n`, bare.does("", "topic", "list", "--long"))
+	require.Regexp(t, `\nt +1 +0 B +0 B +- +- +0 B\n`, bare.does("", "topic", "list", "--long"))
 
 	t.Setenv("STRANDLINE_ADMIN", far.Admin)
 	near.fails(1, "", []string{"tier", "ls"}, far.Admin, "same cluster")

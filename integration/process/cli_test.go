@@ -107,7 +107,7 @@ func TestCommandLine(t *testing.T) {
 		require.Regexp(t, `\nmax\.message\.bytes +2048 +\(topic\) +2\.0 KiB\n`, s.does("", "topic", "describe", "z"))
 		s.does("one\n", "produce", "z")
 		require.Equal(t, "z\na\nb\n", s.does("", "topic", "list", "--sort", "size", "--names"))
-		require.Regexp(t, `^topic +partitions +local size +remote size\nz `, s.does("", "topic", "list", "--sort", "size"))
+		require.Regexp(t, `^topic +partitions +local size +remote size +oldest +on disks since +only remote\nz `, s.does("", "topic", "list", "--sort", "size"))
 		s.fails(2, "", []string{"topic", "list", "--sort", "age"}, "name, size or traffic")
 
 		ctx, stop := context.WithCancel(t.Context())
@@ -219,7 +219,7 @@ func TestCommandLine(t *testing.T) {
 			require.Contains(t, p, k)
 		}
 		kit.Eventually(t, 10*time.Second, "topic list shows both sizes", func() bool {
-			return regexp.MustCompile(`(?m)^b +1 +[1-9]\d* B +[1-9]\d* B$`).MatchString(s.does("", "topic", "list", "--long"))
+			return regexp.MustCompile(`(?m)^b +1 +[1-9]\d* B +[1-9]\d* B `).MatchString(s.does("", "topic", "list", "--long"))
 		})
 		require.Equal(t, "deleted topic b\n", s.does("", "topic", "delete", "b", "--wait", "--admin", s.Admin))
 		require.NoFileExists(t, filepath.Join(tier, filepath.FromSlash(ls["key"].(string))), "--wait waits for the objects")

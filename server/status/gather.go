@@ -68,6 +68,8 @@ func (r *Reporter) RegisterPeerHandlers() {
 	handle(r, configsMethod, peer.Controller, r.serveConfigs)
 	handle(r, eventsMethod, peer.InterBroker|peer.Controller, r.serveEvents)
 	handle(r, watermarksMethod, peer.InterBroker, r.serveWatermarks)
+	handle(r, historyMethod, peer.InterBroker, r.serveHistory)
+	handle(r, expiryMethod, peer.InterBroker, r.serveExpiry)
 	handle(r, lagAgesMethod, peer.InterBroker, r.serveLagAges)
 	handle(r, sharePartitionStatesMethod, peer.InterBroker, r.serveSharePartitionStates)
 }

@@ -104,6 +104,7 @@ type Reporter struct {
 	inodeCount singleflight.Group // keeps calls from piling up on a disk that hangs
 	loadPlans  singleflight.Group
 	strays     strayFolders
+	timelines  timelines
 }
 
 // BrokerParts holds the broker components that a Reporter queries. They are accessed only while the broker is serving.

@@ -25,6 +25,7 @@ func TestStatusRequestsNeedTheirRights(t *testing.T) {
 			open := path == report.WhoamiPath || path == report.QueuesPath || path == report.TraitsPath ||
 				path == report.RecordCountsPath || path == report.OtherTimesPath
 			open = open || path == report.UndoPath || path == report.PrepareTrimPath || path == report.GroupRebalancesPath
+			open = open || path == report.HistoryPath || path == report.ExpiryPath
 			assert.Equal(k, open, k.get(path).Status != http.StatusForbidden, path)
 		}
 		k.mayDescribe(map[access.ResourceType]string{access.Cluster: access.ClusterName, access.Topic: "shop"})

@@ -12,10 +12,11 @@ import (
 
 	"strandline/admin/client"
 	"strandline/admin/output"
+	ops "strandline/admin/topic"
 )
 
 // previewAlter prints the result of topic alter --dry-run. The broker has validated the partitions and configs.
-func (f *topicFlags) previewAlter(ctx context.Context, name string, changeReplication bool) error {
+func (f *topicFlags) previewAlter(ctx context.Context, name string, changeReplication bool, expiry *ops.Expiry) error {
 	changes := []string{}
 	if f.partitions >= 0 {
 		changes = append(changes, "grow to "+output.Pluralize(int64(f.partitions), "partition"))
@@ -44,7 +45,12 @@ func (f *topicFlags) previewAlter(ctx context.Context, name string, changeReplic
 	if len(changes) == 0 {
 		text = "would change nothing"
 	}
-	return errors.Join(f.printResult(map[string]any{"topic": name, "changes": changes}, text), r.failed.Err())
+	result := map[string]any{"topic": name, "changes": changes}
+	if expiry != nil && expiry.Known() {
+		result["deletes"] = expiry
+		text += "\n" + expiry.Text()
+	}
+	return errors.Join(f.printResult(result, text), r.failed.Err())
 }
 
 // preview returns a line for each topic whose replicas would change.

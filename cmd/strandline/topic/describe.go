@@ -10,10 +10,10 @@ import (
 	"sort"
 	"strings"
 	"text/tabwriter"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"strandline/admin/client"
 	"strandline/admin/output"
 	"strandline/admin/report"
 	ops "strandline/admin/topic"
@@ -23,35 +23,47 @@ import (
 
 func (f *topicFlags) describe(ctx context.Context, name string) error {
 	status, err := ops.Status(ctx, f.Flags, name)
-	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
-		return f.describeOutline(ctx, name)
-	}
-	if err != nil {
+	switch {
+	case errors.Is(err, kerr.ClusterAuthorizationFailed):
+		return f.describeOutline(ctx, name, "they need rights on the cluster")
+	case errors.Is(err, client.ErrStatusUnsupported):
+		return f.describeOutline(ctx, name, "only a Strandline broker reports them")
+	case err != nil:
 		return err
 	}
 	defer f.WarnIfIncomplete(status.Unanswered)
-	use := ops.ReadUse(ctx, f.Flags, name)
+	use := f.readRecordFacts(ctx, name)
 	if f.JSON() {
 		return json.NewEncoder(output.Stdout).Encode(struct {
 			report.Topic
-			ops.Use
+			recordFacts
 		}{status, use})
 	}
 	return printTopic(status, use)
 }
 
-// describeOutline is describe for a user without rights on the cluster.
-func (f *topicFlags) describeOutline(ctx context.Context, name string) error {
+// recordFacts says how old a topic's records are, and who reads them.
+type recordFacts struct {
+	ops.Use
+	ops.History
+}
+
+func (f *topicFlags) readRecordFacts(ctx context.Context, name string) recordFacts {
+	return recordFacts{ops.ReadUse(ctx, f.Flags, name), ops.FetchHistories(ctx, f.Flags, name, f.Timeout).Of(name)}
+}
+
+// describeOutline is describe with only what Kafka's APIs show. reason says why the rest is left out.
+func (f *topicFlags) describeOutline(ctx context.Context, name, reason string) error {
 	o, err := ops.ReadOutline(ctx, f.Flags, name)
 	if err != nil {
 		return err
 	}
-	defer f.Notef("note: sizes and the state of retention are left out, because they need rights on the cluster")
-	use := ops.ReadUse(ctx, f.Flags, name)
+	defer f.Notef("note: sizes and the state of retention are left out, because %s", reason)
+	use := f.readRecordFacts(ctx, name)
 	if f.JSON() {
 		return json.NewEncoder(output.Stdout).Encode(struct {
 			ops.Outline
-			ops.Use
+			recordFacts
 		}{o, use})
 	}
 	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
@@ -81,12 +93,34 @@ func printSettings(w io.Writer, retention, overrides []report.ConfigSource, atta
 	}
 }
 
-func printUse(out io.Writer, use ops.Use) error {
+// historyLines returns the rows about the oldest records.
+func historyLines(h ops.History) string {
+	if h.Unknown != "" {
+		return "oldest timestamp\tunknown: " + h.Unknown + "\n"
+	}
+	oldest, onDisks := "no record", "no record"
+	if h.OldestMs.OK {
+		oldest = ops.TimeText(h.OldestMs.N)
+	}
+	if h.OldestOrLater {
+		oldest += " or later; a trim has cut into the oldest object"
+	}
+	if h.OnDisksSinceMs.OK {
+		onDisks = ops.TimeText(h.OnDisksSinceMs.N)
+	}
+	lines := "oldest timestamp\t" + oldest + "\non disks since\t" + onDisks + "\n"
+	if h.RemoteOnlyBytes.OK {
+		lines = "only in the store\t" + output.SizeText(h.RemoteOnlyBytes.N) + "\n" + lines
+	}
+	return lines
+}
+
+func printUse(out io.Writer, use recordFacts) error {
 	lastWrite := "no record has a timestamp"
 	if use.LastWriteError != "" {
 		lastWrite = "unknown: " + use.LastWriteError
 	} else if ms := use.LastWriteMs; ms.OK {
-		lastWrite = time.UnixMilli(ms.N).UTC().Format(time.RFC3339)
+		lastWrite = ops.TimeText(ms.N)
 	}
 	var readers []string
 	for _, g := range use.Groups {
@@ -108,11 +142,11 @@ func printUse(out io.Writer, use ops.Use) error {
 		readers = append(readers, "none that you may see")
 	}
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
-	fmt.Fprintf(w, "\nnewest timestamp\t%s\ngroups\t%s\n", lastWrite, strings.Join(readers, "\n\t"))
+	fmt.Fprintf(w, "\n%snewest timestamp\t%s\ngroups\t%s\n", historyLines(use.History), lastWrite, strings.Join(readers, "\n\t"))
 	return w.Flush()
 }
 
-func printTopic(s report.Topic, use ops.Use) error {
+func printTopic(s report.Topic, use recordFacts) error {
 	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
 	fmt.Fprintf(w, "topic\t%s\nid\t%s\ntiered\t%t\n", s.Topic, s.ID, s.Tiered)
 	if s.Mirror != "" {

@@ -53,8 +53,17 @@ func (f *topicFlags) list(ctx context.Context) error {
 		return err
 	}
 	slices.SortStableFunc(l.Topics, SortOrders[f.sort])
-	err = f.printList(f.listRows(ctx, l.Topics))
+	var histories ops.Histories
+	if !f.namesOnly && len(l.Topics) > 0 {
+		histories = ops.FetchHistories(ctx, f.Flags, "", f.Timeout)
+	}
+	rows := f.listRows(ctx, l.Topics, histories)
+	err = f.printList(rows)
 	f.WarnIfIncomplete(l.Unanswered)
+	undated := slices.IndexFunc(rows, func(row listRow) bool { return row.Unknown != "" })
+	if !f.namesOnly && undated >= 0 && !errors.Is(histories.Err, ops.ErrNoHistory) {
+		f.Notef("warning: the dates marked ? are unknown: %s", rows[undated].Unknown)
+	}
 	if l.LocalErr != nil {
 		f.Notef("warning: local sizes are unknown: %s", client.ExplainError(l.LocalErr))
 	}
@@ -80,18 +89,19 @@ func (f *topicFlags) measureTraffic(ctx context.Context, l *ops.Listing) error {
 // listRow is one topic of the list.
 type listRow struct {
 	ops.Summary
+	ops.History
 	Protected bool `json:"protected,omitempty"`
 }
 
 // listRows marks the protected topics, unless only names are printed.
-func (f *topicFlags) listRows(ctx context.Context, topics []ops.Summary) []listRow {
+func (f *topicFlags) listRows(ctx context.Context, topics []ops.Summary, histories ops.Histories) []listRow {
 	var traits map[string]report.TopicTraits
 	if !f.namesOnly {
 		traits, _ = ops.FetchTraits(ctx, f.Flags, "") // Apache Kafka has none, and no protected topic
 	}
 	var rows []listRow
 	for _, t := range topics {
-		rows = append(rows, listRow{t, traits[t.Topic].Protected})
+		rows = append(rows, listRow{t, histories.Of(t.Topic), traits[t.Topic].Protected})
 	}
 	return rows
 }
@@ -99,12 +109,6 @@ func (f *topicFlags) listRows(ctx context.Context, topics []ops.Summary) []listR
 func (f *topicFlags) printList(rows []listRow) error {
 	if f.JSON() {
 		return output.PrintJSON(rows)
-	}
-	size := func(k output.OptionalInt) string {
-		if !k.OK {
-			return "-"
-		}
-		return output.SizeText(k.N)
 	}
 	rates := func(in, out string) string {
 		if f.sort != "traffic" {
@@ -114,18 +118,42 @@ func (f *topicFlags) printList(rows []listRow) error {
 	}
 	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
 	if !f.namesOnly && len(rows) > 0 {
-		fmt.Fprintln(w, "topic\tpartitions\tlocal size\tremote size"+rates("in", "out"))
+		fmt.Fprintln(w, "topic\tpartitions\tlocal size\tremote size"+rates("in", "out")+"\toldest\ton disks since\tonly remote")
 	}
 	for _, t := range rows {
 		if f.namesOnly {
 			fmt.Fprintln(w, t.Topic)
 			continue
 		}
-		rest := rates(size(t.In), size(t.Out))
+		rest := rates(sizeCell(t.In), sizeCell(t.Out)) + historyCells(t.History)
 		if t.Protected {
 			rest += "\tprotected"
 		}
-		fmt.Fprintf(w, "%s\t%d\t%s\t%s%s\n", t.Topic, t.Partitions, size(t.LocalBytes), size(t.RemoteBytes), rest)
+		fmt.Fprintf(w, "%s\t%d\t%s\t%s%s\n", t.Topic, t.Partitions, sizeCell(t.LocalBytes), sizeCell(t.RemoteBytes), rest)
 	}
 	return w.Flush()
+}
+
+func sizeCell(bytes output.OptionalInt) string {
+	if !bytes.OK {
+		return "-"
+	}
+	return output.SizeText(bytes.N)
+}
+
+func historyCells(h ops.History) string {
+	if h.Unknown != "" {
+		return "\t?\t?\t-"
+	}
+	date := func(ms output.OptionalInt) string {
+		if !ms.OK {
+			return "-"
+		}
+		return ops.TimeText(ms.N)
+	}
+	oldest := date(h.OldestMs)
+	if h.OldestOrLater {
+		oldest += "+"
+	}
+	return "\t" + oldest + "\t" + date(h.OnDisksSinceMs) + "\t" + sizeCell(h.RemoteOnlyBytes)
 }

@@ -2,10 +2,12 @@ package topics
 
 import (
 	"cmp"
+	"math"
 	"net/http"
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"strandline/admin/client"
 	"strandline/admin/output"
@@ -15,12 +17,16 @@ import (
 	"strandline/server/console/visit"
 )
 
+// historyPatience is how long a page waits for leaders that are still reading their catalog. Its refreshes go on asking.
+const historyPatience = time.Second
+
 // listedGroupsMax is the maximum number of consumer groups shown for each topic in the topic list.
 const listedGroupsMax = 2
 
 type listRow struct {
 	topic.Summary
 	report.TopicTraits
+	topic.History
 	Records output.OptionalInt
 	Sparse  bool               // Records is only an upper bound
 	Lag     output.OptionalInt // lag of the group that is furthest behind
@@ -87,6 +93,10 @@ var topicTable = page.TableSpec[listRow]{
 		{
 			Key: "bucket", Title: "In the store", Number: true,
 			Compare: page.CompareBy(func(t listRow) int64 { return t.RemoteBytes.N }),
+		},
+		{
+			Key: "oldest", Title: "Oldest", Number: true, Wide: true,
+			Compare: page.CompareBy(func(t listRow) int64 { return -cmp.Or(t.OldestMs.N, math.MaxInt64) }),
 		},
 		{
 			Key: "in", Title: "In", Number: true, Wide: true,
@@ -157,7 +167,9 @@ func serveList(w http.ResponseWriter, r *http.Request) {
 	var traits map[string]report.TopicTraits
 	var counts map[string]report.RecordCount
 	var traitsErr, countsErr error
+	var histories topic.Histories
 	var parts sync.WaitGroup
+	parts.Go(func() { histories = topic.FetchHistories(r.Context(), visit.Client(r), "", historyPatience) })
 	parts.Go(func() { traits, traitsErr = topic.FetchTraits(r.Context(), visit.Client(r), "") })
 	parts.Go(func() { counts, countsErr = topic.FetchRecordCounts(r.Context(), visit.Client(r)) })
 	a := readTrafficAndGroupsDuring(r, "", func() { l, err = topic.List(r.Context(), c, true) })
@@ -183,6 +195,7 @@ func serveList(w http.ResponseWriter, r *http.Request) {
 		count, counted := counts[t.Topic]
 		rows[i] = listRow{
 			TopicTraits: traits[t.Topic],
+			History:     histories.Of(t.Topic),
 			Records:     output.OptionalInt{N: int64(count.Offsets), OK: counted},
 			Sparse:      count.Sparse && count.Offsets > 0,
 			Summary:     t,

@@ -96,6 +96,7 @@ type topicView struct {
 	Gaps       missingData
 	Err        error
 	Tiered     bool
+	History    topic.History
 	WritePath  string // "" if the configs cannot be read
 	Schemas    []schemas.TopicSchema
 	SchemasErr error
@@ -120,6 +121,9 @@ func servePartitions(w http.ResponseWriter, r *http.Request, h heading) {
 	brief, cancel := context.WithTimeout(r.Context(), group.ConsoleStepTimeout)
 	defer cancel()
 	facts.Go(func() { v.Schemas, v.SchemasErr = schemas.OfTopic(r.WithContext(brief), h.Name) })
+	facts.Go(func() {
+		v.History = topic.FetchHistories(r.Context(), visit.Client(r), h.Name, historyPatience).Of(h.Name)
+	})
 	a := readTrafficAndGroupsDuring(r, h.Name, func() { status, v.Err = topic.Status(r.Context(), c, h.Name) })
 	facts.Wait()
 	v.Holds = status.Holds

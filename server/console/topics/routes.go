@@ -5,6 +5,7 @@ import (
 	"html/template"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -18,7 +19,16 @@ import (
 //go:embed *.html *.js
 var files embed.FS
 
-var views = page.NewViews(files, template.FuncMap{"held": output.OpenTransactionText})
+var views = page.NewViews(files, template.FuncMap{"held": output.OpenTransactionText, "date": dateElement})
+
+// dateElement shows the day of Unix milliseconds in UTC, and the whole time on hovering.
+func dateElement(ms output.OptionalInt) template.HTML {
+	if !ms.OK {
+		return "-"
+	}
+	const layout = `<time datetime="2006-01-02T15:04:05.000Z" title="2006-01-02 15:04:05 UTC">2006-01-02</time>`
+	return template.HTML(time.UnixMilli(ms.N).UTC().Format(layout))
+}
 
 // Routes adds the pages and actions of topics.
 func Routes(mux *http.ServeMux) {

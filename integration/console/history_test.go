@@ -1,0 +1,112 @@
+package console_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"strandline/admin/report"
+	"strandline/admin/units"
+	"strandline/integration/kit"
+)
+
+// datedTopic is the part of `topic describe -o json` that tells where a topic's records are.
+type datedTopic struct {
+	OldestMs, OnDisksSinceMs, RemoteOnlyBytes int64
+	Partitions                                []report.PartitionState
+}
+
+func datesOf(t *testing.T, c *kit.Cluster, topic string) (d datedTopic) {
+	require.NoError(t, json.Unmarshal([]byte(cli(t, c, "topic", "describe", topic, "-o", "json")), &d))
+	return d
+}
+
+func (d datedTopic) sum(field func(report.PartitionState) int64) (sum int64) {
+	for _, p := range d.Partitions {
+		sum += field(p)
+	}
+	return sum
+}
+
+func TestATopicShowsItsYearAndWhatALowerRetentionDeletes(t *testing.T) {
+	t.Parallel()
+	c, name := plain(t), unique(t, "year")
+	c.CreateTopic(name, 3, 3, "retention.ms=34560000000")
+	today := time.Now().UTC().Truncate(time.Second)
+	ago := func(days int) time.Time { return today.AddDate(0, 0, -days) }
+	writer := c.Client(kgo.DefaultProduceTopic(name), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	write := func(partition int32, ages ...int) {
+		for _, days := range ages {
+			record := &kgo.Record{Partition: partition, Value: []byte("order"), Timestamp: ago(days)}
+			require.NoError(t, writer.ProduceSync(t.Context(), record).FirstErr())
+		}
+	}
+	require.Zero(t, datesOf(t, c, name).OldestMs)
+	write(0, 200, 190)
+	write(1, 10, 360) // retention cannot take the older record without the newer one
+	require.Equal(t, ago(360).UnixMilli(), datesOf(t, c, name).OldestMs)
+	cli(t, c, "tier", "flush", name)
+	write(0, 100, 90)
+	cli(t, c, "tier", "flush", name)
+	cli(t, c, "topic", "alter", name, "--config", "local.retention.ms=432000000")
+	kit.Eventually(t, waitTimeout, "the disks have no record", func() bool {
+		d := datesOf(t, c, name)
+		return d.OldestMs != 0 && d.OnDisksSinceMs == 0
+	})
+	write(0, 3)
+	write(2, 2)
+
+	remoteBytes := func(p report.PartitionState) int64 { return p.RemoteBytes }
+	before := datesOf(t, c, name)
+	require.Equal(t, ago(360).UnixMilli(), before.OldestMs)
+	require.Equal(t, ago(3).UnixMilli(), before.OnDisksSinceMs)
+	require.Equal(t, before.sum(remoteBytes), before.RemoteOnlyBytes)
+	remoteOnly := units.Bytes(before.RemoteOnlyBytes)
+	require.Regexp(t,
+		fmt.Sprintf("\n%s .* %s +%s +%s\n", name, ago(360).Format(time.RFC3339), ago(3).Format(time.RFC3339), remoteOnly),
+		cli(t, c, "topic", "list", "-l"))
+
+	b := browse(t, c.Node(2))
+	b.Open("/console/topics?q=" + name)
+	b.Reloading("#topics tbody", ago(360).Format(time.DateOnly), "since "+ago(3).Format(time.DateOnly), remoteOnly)
+	b.Shoot("topics-year")
+	b.Follow("td a", name)
+	b.See("#oldest", ago(360).Format(time.DateTime))
+	b.See("#on-disks", ago(3).Format(time.DateTime))
+	b.See("#remote-only", remoteOnly)
+	b.Shoot("topic-year")
+
+	preview := func(change ...string) report.Deleted {
+		var result struct{ Deletes report.Deleted }
+		args := append([]string{"topic", "alter", name, "--dry-run", "-o", "json"}, change...)
+		require.NoError(t, json.Unmarshal([]byte(cli(t, c, args...)), &result))
+		return result.Deletes
+	}
+	require.Zero(t, preview("--config", "retention.ms=300d"))
+	week := preview("--delete-config", "retention.ms")
+	require.Equal(t, before.RemoteOnlyBytes, week.Bytes)
+	require.Equal(t, week.Bytes, week.SparedBytes, "a long retention spares what has arrived today")
+	require.EqualValues(t, 8, preview("--config", "retention.ms=1d", "--config", "local.retention.ms=1d").Offsets)
+	bySize := preview("--config", "retention.bytes=1")
+	require.EqualValues(t, 4, bySize.Offsets, "each partition keeps its last segment")
+	sentence := fmt.Sprintf("Retention would delete %s, with records up to %s.",
+		units.Bytes(bySize.Bytes), ago(90).Format(time.RFC3339))
+	require.Contains(t, cli(t, c, "topic", "alter", name, "--dry-run", "--config", "retention.bytes=1"), sentence)
+
+	b.Follow(".tabs a", "Configs")
+	b.Fill(`[name="value.retention.bytes"]`, "1")
+	b.Follow("button", "Review changes")
+	b.See("form", sentence)
+	b.Shoot("topic-year-alter")
+	b.Fill("[name=confirm]", name)
+	b.Follow("button", "Apply")
+	kit.Eventually(t, waitTimeout, "retention has deleted what the preview said", func() bool {
+		after := datesOf(t, c, name)
+		return after.sum(func(p report.PartitionState) int64 { return int64(p.LogStartOffset) }) == bySize.Offsets &&
+			after.sum(remoteBytes) == before.sum(remoteBytes)-bySize.Bytes
+	})
+}

@@ -1,0 +1,119 @@
+package timeline
+
+import (
+	"strandline/admin/report"
+	"strandline/internal/cluster"
+	"strandline/metadata/catalog"
+)
+
+// History dates the records of one or more partitions. Times are in Unix ms, and 0 means that there is no such record.
+type History struct {
+	OldestLocalMs      int64 `json:"oldestLocalMs,omitempty"`
+	OldestRemoteOnlyMs int64 `json:"oldestRemoteOnlyMs,omitempty"`
+	NewestRemoteOnlyMs int64 `json:"newestRemoteOnlyMs,omitempty"`
+	// OldestTrimmedMs is from objects that begin below the log start, so it may be that of a deleted record.
+	OldestTrimmedMs int64 `json:"oldestTrimmedMs,omitempty"`
+	RemoteOnlyBytes int64 `json:"remoteOnlyBytes,omitempty"`
+}
+
+// Add adds other records.
+func (h *History) Add(more History) {
+	h.OldestLocalMs = earlier(h.OldestLocalMs, more.OldestLocalMs)
+	h.OldestRemoteOnlyMs = earlier(h.OldestRemoteOnlyMs, more.OldestRemoteOnlyMs)
+	h.NewestRemoteOnlyMs = max(h.NewestRemoteOnlyMs, more.NewestRemoteOnlyMs)
+	h.OldestTrimmedMs = earlier(h.OldestTrimmedMs, more.OldestTrimmedMs)
+	h.RemoteOnlyBytes += more.RemoteOnlyBytes
+}
+
+// Report returns h as users see it.
+func (h History) Report() report.History {
+	certain := earlier(h.OldestLocalMs, h.OldestRemoteOnlyMs)
+	out := report.History{OldestMs: earlier(certain, h.OldestTrimmedMs), RemoteOnlyBytes: &h.RemoteOnlyBytes}
+	out.OldestOrLater = out.OldestMs != certain
+	if h.OldestLocalMs != 0 { // history that was just loaded is on the disks, though newer records have left them
+		out.OnDisksSinceMs = max(h.OldestLocalMs, h.NewestRemoteOnlyMs)
+	}
+	return out
+}
+
+// History dates the partition's readable records.
+func (t *Timeline) History(src Source, budget *Budget) (History, error) {
+	if src.Status.LogStartOffset >= src.Status.HighWatermark {
+		return History{}, nil
+	}
+	diskStart, err := src.diskStart()
+	if err != nil {
+		return History{}, err
+	}
+	h, err := t.historyOfTier(src, diskStart, budget)
+	if err != nil {
+		return History{}, err
+	}
+	oldest, err := t.oldestOnDisk(src, diskStart, budget)
+	h.Add(History{OldestLocalMs: oldest})
+	return h, err
+}
+
+// diskStart returns the offset from which reads need no store.
+func (src Source) diskStart() (cluster.Offset, error) {
+	start := src.Status.LogStartOffset
+	if !src.Status.ReadsNeedStore {
+		return start, nil
+	}
+	first, err := src.Log.FindFirstRecord(start)
+	return max(start, first.TierEnd), err
+}
+
+// tierHistory is the tier's part of a History, with all that it depends on.
+type tierHistory struct {
+	History
+	basis tierBasis
+}
+
+type tierBasis struct {
+	logStart, diskStart, remoteEnd cluster.Offset
+	generation                     int64
+}
+
+func basisOf(sum catalog.Summary, logStart, diskStart cluster.Offset) tierBasis {
+	return tierBasis{max(logStart, sum.LogStart), diskStart, sum.RemoteEnd, sum.Generation}
+}
+
+func (t *Timeline) historyOfTier(src Source, diskStart cluster.Offset, budget *Budget) (History, error) {
+	s := src.Status
+	sum, _ := src.Catalog.Summary(s.Partition)
+	if sum.Readable().LiveCount == 0 || (s.WholeLog && !s.ReadsNeedStore) { // a backup may have what compaction removed
+		return History{}, nil
+	}
+	if t.tier.basis == basisOf(sum, s.LogStartOffset, diskStart) {
+		return t.tier.History, nil
+	}
+	err := t.readTier(src, budget, func(view tierView) error {
+		fresh := tierHistory{basis: basisOf(view.sum, s.LogStartOffset, diskStart)}
+		if err := view.walk(fresh.take); err != nil {
+			return err
+		}
+		t.tier = fresh
+		return nil
+	})
+	return t.tier.History, err
+}
+
+func (h *tierHistory) take(r run) bool {
+	logStart, diskStart := h.basis.logStart, h.basis.diskStart
+	contains := func(o cluster.Offset) bool { return r.base < o && o < r.end }
+	if r.objects > 1 && (contains(logStart) || contains(diskStart)) {
+		return false
+	}
+	remoteOnly, trimmed := max(r.base, logStart) < diskStart, contains(logStart)
+	switch {
+	case r.end <= logStart:
+	case remoteOnly && trimmed:
+		h.Add(History{OldestTrimmedMs: r.oldestMs, NewestRemoteOnlyMs: r.newestMs, RemoteOnlyBytes: r.objectBytes})
+	case remoteOnly:
+		h.Add(History{OldestRemoteOnlyMs: r.oldestMs, NewestRemoteOnlyMs: r.newestMs, RemoteOnlyBytes: r.objectBytes})
+	case !trimmed: // the disk tells what a trim has left
+		h.Add(History{OldestLocalMs: r.oldestMs})
+	}
+	return true
+}
