@@ -75,14 +75,14 @@ func TestOnlyRecordsInsideACutNeedTimestamps(t *testing.T) {
 	require.Equal(t, errUndecodedAge, s.found[0])
 }
 
-func TestADeletionEndangersOnlyRunningReaders(t *testing.T) {
+func TestWhichReadersCountAsRunning(t *testing.T) {
 	reading := []group.Member{{Assignment: []group.Assignment{{Topic: "t"}}}}
-	warnings := warningsOf([]danger{dangerOfDeletion("t")}, "t", []group.Group{
+	warnings := deletionWarnings("t", []group.Group{
 		{Group: "stopped", State: "Empty"},
 		{Group: "moved-on", State: "Stable", Members: []group.Member{{}}},
 		{Group: "billing", State: "Stable", Members: reading},
 		{Group: "joining", State: "PreparingRebalance"},
-	}, true)
+	}, nil, true)
 	require.Len(t, warnings, 1)
 	require.Contains(t, warnings[0], "read t: billing, joining.")
 }

@@ -8,6 +8,7 @@ import (
 
 	"strandline/admin/group"
 	"strandline/admin/output"
+	"strandline/admin/report"
 	"strandline/metadata/config"
 )
 
@@ -46,6 +47,26 @@ func TestWhichGroupsAChangeOfConfigsEndangers(t *testing.T) {
 			require.Contains(t, got[i], want)
 		}
 	}
+}
+
+func TestADeletionNamesAllWhoDependOnTheTopic(t *testing.T) {
+	lag := func(n int64) []group.Offset { return []group.Offset{{Topic: "t", Lag: output.IntOf(n)}} }
+	readers := []group.Group{
+		{Group: "done", State: "Empty", Offsets: lag(0)},
+		{Group: "stopped", State: "Empty", Offsets: lag(9)},
+		{Group: "joining", State: "PreparingRebalance", Offsets: lag(9)},
+	}
+	queues := []group.Group{
+		{Group: "jobs", Queue: &report.QueueWork{DeadLetterTopic: "t"}},
+		{Group: "mails", Queue: &report.QueueWork{DeadLetterTopic: "other"}},
+		{Group: "silent"},
+	}
+	got := deletionWarnings("t", readers, queues, true)
+	require.Len(t, got, 3)
+	require.Contains(t, got[0], "are running, and read t: joining. ")
+	require.Contains(t, got[1], "have stopped reading t before its end: stopped. ")
+	require.Contains(t, got[2], "send their dead letters to t: jobs. ")
+	require.Len(t, deletionWarnings("t", nil, nil, false), 1)
 }
 
 func TestAWarningAllowsForGroupsThatCannotBeListed(t *testing.T) {

@@ -19,6 +19,17 @@ import (
 	"strandline/metadata/config"
 )
 
+// newPartitionsMax is the most partitions that a broker creates for one request, as in Apache Kafka.
+const newPartitionsMax = 10_000
+
+// withPartitionLimit adds newPartitionsMax to a refusal that it may have caused. The brokers' message lacks it.
+func withPartitionLimit(message string, err error, partitions int32) string {
+	if partitions > newPartitionsMax && errors.Is(err, kerr.PolicyViolation) {
+		return fmt.Sprintf("%s At most %d partitions can be added at a time.", message, newPartitionsMax)
+	}
+	return message
+}
+
 // parseKeyValuePairs reads k=v pairs.
 func parseKeyValuePairs(pairs []string) (map[string]*string, error) {
 	m := map[string]*string{}
@@ -93,7 +104,7 @@ func sendCreation(
 		if r, err = resp.On(name, nil); err == nil {
 			err = r.Err
 		}
-		return invalidConfigError(name, configs, err, r.ErrMessage)
+		return invalidConfigError(name, configs, err, withPartitionLimit(r.ErrMessage, err, partitions))
 	})
 	return r, err
 }
@@ -227,7 +238,7 @@ func sendPartitions(ctx context.Context, send partitionsCall, name string, count
 	if err == nil {
 		err = r.Err
 	}
-	return ErrorWithBrokerMessage(name, err, r.ErrMessage)
+	return ErrorWithBrokerMessage(name, err, withPartitionLimit(r.ErrMessage, err, count))
 }
 
 // checkDeletedKeys rejects --delete-config with an unknown key. Brokers accept such a
