@@ -16,6 +16,7 @@ type Column[T any] struct {
 	Key, Title string
 	Number     bool // aligned right, and sorted from the largest at first
 	Wide       bool // hidden on a narrow screen; its cells need the class wide
+	Widest     bool // hidden on a medium screen too; its cells need the class widest
 	Compare    func(a, b T) int
 }
 
@@ -48,9 +49,9 @@ type Table[T any] struct {
 
 // Heading is the top of a column.
 type Heading struct {
-	Title, Link  string
-	Order        string // a value of aria-sort, or empty
-	Number, Wide bool
+	Title, Link          string
+	Order                string // a value of aria-sort, or empty
+	Number, Wide, Widest bool
 }
 
 // BuildTable filters, sorts and pages rows as the request asks. It leaves rows unchanged.
@@ -76,7 +77,7 @@ func BuildTable[T any](r *http.Request, rows []T, l TableSpec[T]) Table[T] {
 	rows = l.filterRows(rows, t.Filter)
 	order := l.sort(rows, query.Get(l.Prefix+"sort"))
 	for _, c := range l.Columns {
-		h := Heading{Title: c.Title, Number: c.Number, Wide: c.Wide}
+		h := Heading{Title: c.Title, Number: c.Number, Wide: c.Wide, Widest: c.Widest}
 		switch {
 		case c.Compare == nil:
 		case order == c.Key:

@@ -45,6 +45,22 @@ func TestTheEditsOfAFormMakeTheSameChange(t *testing.T) {
 			Reset:      []string{"flush.ms"},
 		}, change)
 	}
-	_, err := parseChange(form, 1000)
-	require.ErrorContains(t, err, "Partitions 1,000: want a number from 1,001")
+}
+
+func TestAFormMayHaveAStaleCountOfPartitions(t *testing.T) {
+	for typed, want := range map[string]int32{"5": -1, "": -1, "8": -1, "9": 9} {
+		got, err := parseGrowth(url.Values{"partitions": {typed}, "shown-partitions": {"5"}}, 8)
+		require.NoError(t, err)
+		require.Equal(t, want, got, typed)
+	}
+	_, err := parseGrowth(url.Values{"partitions": {"6"}, "shown-partitions": {"5"}}, 8)
+	require.ErrorContains(t, err, "the topic now has 8 partitions")
+}
+
+func TestALimitCanBeLiftedInWords(t *testing.T) {
+	for _, word := range []string{"forever", "Forever", " unlimited "} {
+		value, err := parseConfigValue("retention.ms", word)
+		require.NoError(t, err)
+		require.Equal(t, "-1", value)
+	}
 }

@@ -83,7 +83,7 @@ var topicTable = page.TableSpec[listRow]{
 			Compare: page.CompareBy(func(t listRow) int { return t.Partitions }),
 		},
 		{
-			Key: "replicas", Title: "Replicas", Number: true, Wide: true,
+			Key: "replicas", Title: "Replicas", Number: true, Widest: true,
 			Compare: page.CompareBy(func(t listRow) int { return t.ReplicationFactor }),
 		},
 		{
@@ -99,15 +99,15 @@ var topicTable = page.TableSpec[listRow]{
 			Compare: page.CompareBy(func(t listRow) int64 { return -cmp.Or(t.OldestMs.N, math.MaxInt64) }),
 		},
 		{
-			Key: "in", Title: "In", Number: true, Wide: true,
+			Key: "in", Title: "In", Number: true, Widest: true,
 			Compare: page.CompareBy(func(t listRow) int64 { return t.In.N }),
 		},
 		{
-			Key: "out", Title: "Out", Number: true, Wide: true,
+			Key: "out", Title: "Out", Number: true, Widest: true,
 			Compare: page.CompareBy(func(t listRow) int64 { return t.Out.N }),
 		},
 		{
-			Key: "groups", Title: "Groups", Wide: true,
+			Key: "groups", Title: "Groups", Widest: true,
 			Compare: page.CompareBy(func(t listRow) int { return -len(t.Readers) - t.Others }),
 		},
 		{Key: "lag", Title: "Largest lag", Number: true, Compare: page.CompareBy(func(t listRow) int64 { return t.Lag.N })},
