@@ -28,7 +28,8 @@ type Histories struct {
 // without a timestamp has the time of its write or upload.
 type History struct {
 	OldestMs int64 `json:"oldestMs,omitempty"`
-	// OldestOrLater says that OldestMs comes from an object whose first records were trimmed.
+	// OldestOrLater says that OldestMs is only a bound. Its object was trimmed or compacted, or has batches whose records
+	// are far out of order.
 	OldestOrLater bool `json:"oldestOrLater,omitempty"`
 	// OnDisksSinceMs is the time after which the leaders' disks have every record.
 	OnDisksSinceMs int64 `json:"onDisksSinceMs,omitempty"`

@@ -24,7 +24,7 @@ var ErrNoHistory = errors.New("the broker is no Strandline broker, or one before
 // History says how far back a topic goes. A time is null if there is no such record, and all is null if Unknown is set.
 type History struct {
 	OldestMs output.OptionalInt `json:"oldestMs"`
-	// OldestOrLater says that a trim may have deleted the record of OldestMs.
+	// OldestOrLater says that OldestMs is only a bound.
 	OldestOrLater  bool               `json:"oldestOrLater,omitempty"`
 	OnDisksSinceMs output.OptionalInt `json:"onDisksSinceMs"`
 	// RemoteOnlyBytes is also null without Describe on the cluster.

@@ -8,11 +8,12 @@ type LowestTimestamp struct {
 	Millis int64
 }
 
-// NoteLowestTimestamp records the lowest timestamp of the last append, which had appendedBytes. It has no effect once
-// an append has gone without this call.
+// NoteLowestTimestamp records the lowest timestamp of the last append, which had appendedBytes. LowestTimestamp
+// stays as it is once an append has gone without this call.
 func (s *Segment) NoteLowestTimestamp(appendedBytes int, millis int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.mu.noteAge(millis)
 	known := s.mu.lowest
 	if known.Bytes+int64(appendedBytes) != s.mu.bytes {
 		return

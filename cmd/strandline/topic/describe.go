@@ -103,7 +103,7 @@ func historyLines(h ops.History) string {
 		oldest = ops.TimeText(h.OldestMs.N)
 	}
 	if h.OldestOrLater {
-		oldest += " or later; a trim has cut into the oldest object"
+		oldest += " or later; the oldest object is trimmed, compacted or out of order"
 	}
 	if h.OnDisksSinceMs.OK {
 		onDisks = ops.TimeText(h.OnDisksSinceMs.N)

@@ -11,8 +11,8 @@ type History struct {
 	OldestLocalMs      int64 `json:"oldestLocalMs,omitempty"`
 	OldestRemoteOnlyMs int64 `json:"oldestRemoteOnlyMs,omitempty"`
 	NewestRemoteOnlyMs int64 `json:"newestRemoteOnlyMs,omitempty"`
-	// OldestTrimmedMs is from objects that begin below the log start, so it may be that of a deleted record.
-	OldestTrimmedMs int64 `json:"oldestTrimmedMs,omitempty"`
+	// OldestBoundMs is from objects whose oldest readable record is not known. None of theirs is older.
+	OldestBoundMs   int64 `json:"oldestBoundMs,omitempty"`
 	RemoteOnlyBytes int64 `json:"remoteOnlyBytes,omitempty"`
 }
 
@@ -21,14 +21,14 @@ func (h *History) Add(more History) {
 	h.OldestLocalMs = earlier(h.OldestLocalMs, more.OldestLocalMs)
 	h.OldestRemoteOnlyMs = earlier(h.OldestRemoteOnlyMs, more.OldestRemoteOnlyMs)
 	h.NewestRemoteOnlyMs = max(h.NewestRemoteOnlyMs, more.NewestRemoteOnlyMs)
-	h.OldestTrimmedMs = earlier(h.OldestTrimmedMs, more.OldestTrimmedMs)
+	h.OldestBoundMs = earlier(h.OldestBoundMs, more.OldestBoundMs)
 	h.RemoteOnlyBytes += more.RemoteOnlyBytes
 }
 
 // Report returns h as users see it.
 func (h History) Report() report.History {
 	certain := earlier(h.OldestLocalMs, h.OldestRemoteOnlyMs)
-	out := report.History{OldestMs: earlier(certain, h.OldestTrimmedMs), RemoteOnlyBytes: &h.RemoteOnlyBytes}
+	out := report.History{OldestMs: earlier(certain, h.OldestBoundMs), RemoteOnlyBytes: &h.RemoteOnlyBytes}
 	out.OldestOrLater = out.OldestMs != certain
 	if h.OldestLocalMs != 0 { // history that was just loaded is on the disks, though newer records have left them
 		out.OnDisksSinceMs = max(h.OldestLocalMs, h.NewestRemoteOnlyMs)
@@ -105,14 +105,19 @@ func (h *tierHistory) take(r run) bool {
 	if r.objects > 1 && (contains(logStart) || contains(diskStart)) {
 		return false
 	}
-	remoteOnly, trimmed := max(r.base, logStart) < diskStart, contains(logStart)
+	if contains(logStart) { // a trim may have deleted the oldest record
+		r.oldestMs, r.boundMs = 0, earlier(r.oldestMs, r.boundMs)
+	}
 	switch {
 	case r.end <= logStart:
-	case remoteOnly && trimmed:
-		h.Add(History{OldestTrimmedMs: r.oldestMs, NewestRemoteOnlyMs: r.newestMs, RemoteOnlyBytes: r.objectBytes})
-	case remoteOnly:
-		h.Add(History{OldestRemoteOnlyMs: r.oldestMs, NewestRemoteOnlyMs: r.newestMs, RemoteOnlyBytes: r.objectBytes})
-	case !trimmed: // the disk tells what a trim has left
+	case max(r.base, logStart) < diskStart:
+		h.Add(History{
+			OldestRemoteOnlyMs: r.oldestMs,
+			OldestBoundMs:      r.boundMs,
+			NewestRemoteOnlyMs: r.newestMs,
+			RemoteOnlyBytes:    r.objectBytes,
+		})
+	default: // the disk tells more than a bound
 		h.Add(History{OldestLocalMs: r.oldestMs})
 	}
 	return true

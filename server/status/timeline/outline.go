@@ -8,6 +8,7 @@ import (
 	"strandline/broker/storage/retention"
 	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
+	"strandline/tiering/segmentobject"
 	"strandline/tiering/sweep"
 )
 
@@ -15,12 +16,16 @@ import (
 // million objects take 6 MB.
 const runObjects = 16
 
+// disorderMs is how far the records of a batch may be out of order without making a date doubtful.
+const disorderMs = 60_000
+
 // run sums adjacent live objects. Times are in Unix ms, and 0 means none.
 type run struct {
 	base, end                 cluster.Offset
 	objects                   int
 	objectBytes, segmentBytes int64
 	oldestMs, newestMs        int64
+	boundMs                   int64     // if set, records may be older than oldestMs, but none is older than this
 	age                       sweep.Age // of the youngest
 	staleAtMs                 int64     // when a future timestamp is reached, which changes age
 }
@@ -39,9 +44,22 @@ func runOf(s catalog.Segment, now time.Time) run {
 	}
 	if s.Object.RecordCount > 0 {
 		r.newestMs = newestOf(s.Object.MaxTimestamp, s.UploadedMs)
-		r.oldestMs = cmp.Or(ageIn(s.Object.MinTimestamp), ageIn(s.Object.MaxTimestamp), s.UploadedMs)
+		r.oldestMs, r.boundMs = oldestOf(s)
 	}
 	return r
+}
+
+// oldestOf dates an object's oldest record. Its MinTimestamp comes from the batch headers. Those may hide older
+// records, and after a compaction they may have the times of removed ones.
+func oldestOf(s catalog.Segment) (oldestMs, boundMs int64) {
+	oldestMs = cmp.Or(ageIn(s.Object.MinTimestamp), ageIn(s.Object.MaxTimestamp), s.UploadedMs)
+	if bound := ageIn(segmentobject.TimestampBound(s.Object)); bound < oldestMs-disorderMs {
+		boundMs = bound
+	}
+	if s.Object.Rewritten || s.Object.Imported {
+		return 0, cmp.Or(boundMs, oldestMs)
+	}
+	return oldestMs, boundMs
 }
 
 func (r *run) extend(next run) {
@@ -50,6 +68,7 @@ func (r *run) extend(next run) {
 	r.objectBytes += next.objectBytes
 	r.segmentBytes += next.segmentBytes
 	r.oldestMs = earlier(r.oldestMs, next.oldestMs)
+	r.boundMs = earlier(r.boundMs, next.boundMs)
 	r.newestMs = max(r.newestMs, next.newestMs)
 	r.age.RecordsMs = max(r.age.RecordsMs, next.age.RecordsMs)
 	r.age.UploadedMs = max(r.age.UploadedMs, next.age.UploadedMs)

@@ -18,6 +18,7 @@ import (
 	"strandline/metadata/catalog"
 	"strandline/metadata/catalog/catalogtest"
 	"strandline/metadata/config"
+	"strandline/metadata/request"
 	"strandline/tiering/sweep"
 )
 
@@ -212,10 +213,28 @@ func TestWhatAHistoryShows(t *testing.T) {
 	}
 }
 
+func TestWhenAnObjectHasOnlyABoundOnItsOldestRecord(t *testing.T) {
+	const marked = 600 // bytes of a footer with a bound, whose exponent is the size of the index
+	for name, c := range map[string]struct {
+		object        request.ObjectSummary
+		oldest, bound int64
+	}{
+		"from 0.16":            {request.ObjectSummary{IndexBytes: 30}, ago(9), 0},
+		"a little disorder":    {request.ObjectSummary{FooterBytes: marked, IndexBytes: 10}, ago(9), 0},
+		"days of disorder":     {request.ObjectSummary{FooterBytes: marked, IndexBytes: 30}, ago(9), ago(9) - 1<<30 + 1},
+		"a record has no time": {request.ObjectSummary{FooterBytes: marked, IndexBytes: 63}, ago(9), 0},
+		"compacted":            {request.ObjectSummary{FooterBytes: marked, Rewritten: true}, 0, ago(9)},
+	} {
+		c.object.MinTimestamp = ago(9)
+		oldest, bound := oldestOf(catalog.Segment{Object: c.object})
+		require.Equal(t, []int64{c.oldest, c.bound}, []int64{oldest, bound}, name)
+	}
+}
+
 func TestTheDisksHaveATopicSinceItsLastRemoteOnlyRecord(t *testing.T) {
 	h := History{OldestLocalMs: ago(300)}
 	h.Add(History{OldestRemoteOnlyMs: ago(200), NewestRemoteOnlyMs: ago(100), OldestLocalMs: ago(99), RemoteOnlyBytes: 5})
-	h.Add(History{OldestTrimmedMs: ago(250), NewestRemoteOnlyMs: ago(150), RemoteOnlyBytes: 2})
+	h.Add(History{OldestBoundMs: ago(250), NewestRemoteOnlyMs: ago(150), RemoteOnlyBytes: 2})
 	require.Equal(t, shown(ago(300), ago(100), 7), h.Report())
 }
 
@@ -277,6 +296,7 @@ func TestTheOutlineAnswersAsTheEntriesWould(t *testing.T) {
 			if all := l.table.All(); len(all) > 0 && random.IntN(8) == 0 { // compaction
 				s := all[random.IntN(len(all))]
 				s.Object.ObjectBytes /= 2
+				s.Object.Rewritten = true
 				l.table.Summary.Generation++
 				l.table.Commit(catalog.Edit{Summary: l.table.Summary, Put: []catalog.Segment{s}})
 			}
