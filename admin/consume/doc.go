@@ -1,4 +1,4 @@
-// Package consume fetches records without a group, finds what open transactions hold back, and what a reader of a range
-// of time can skip. It also writes records as JSON, and reads that JSON back.
-// The console and the commands share it.
+// Package consume fetches records without a group. It finds what open transactions hold back, and what a reader of a
+// range of time can skip. It also writes records as JSON, and reads that JSON back. The console and the commands
+// share it.
 package consume

@@ -192,6 +192,8 @@ func TestSealedSegmentsAreCopiedInOrder(t *testing.T) {
 				require.Contains(t, s.Key, r.TP.Topic.String())
 				require.Contains(t, s.Key, fmt.Sprintf("%020d-%s.seg", s.Base, s.ID))
 				require.Equal(t, segments[j].Bytes, s.Object.SegmentBytes)
+				require.InDelta(t, s.Object.MinTimestamp, segmentobject.TimestampBound(s.Object), 5000,
+					"the upload decodes a segment whose lowest timestamp is not noted")
 			}
 		}
 		require.Equal(t, []string{archive.StepUpload, archive.StepPublish}, steps[:2])
