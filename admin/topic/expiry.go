@@ -27,7 +27,8 @@ func (s Settings) lowersRetention(change Change) bool {
 	before := s.layers()
 	after, valid := s.layersAfter(change)
 	endsTier := config.EffectiveTopic(before).Tiered && !config.EffectiveTopic(after).Tiered
-	return len(s) > 0 && valid && !endsTier && config.EffectiveRetention(before).DeletesSooner(config.EffectiveRetention(after))
+	return len(s) > 0 && valid && !endsTier &&
+		config.EffectiveRetention(before).DeletesSooner(config.EffectiveRetention(after))
 }
 
 // PreviewExpiry asks the leaders what retention would delete after a change. It returns nil unless the change lowers

@@ -94,8 +94,11 @@ func TestTablesFitMediumScreens(t *testing.T) {
 	} {
 		b.Open(page.path)
 		b.Reloading(page.table + " tbody tr")
-		fill := fmt.Sprintf(`Object.entries(%s).forEach(([i, html]) => document.querySelector(%s).cells[i].innerHTML = html)`,
-			quoted(page.cells), quoted(page.table+" tbody tr"))
+		fill := fmt.Sprintf(
+			`Object.entries(%s).forEach(([i, html]) => document.querySelector(%s).cells[i].innerHTML = html)`,
+			quoted(page.cells),
+			quoted(page.table+" tbody tr"),
+		)
 		for _, width := range []int64{medium, 961, 1024, 1181, wide} {
 			run(b, chromedp.EmulateViewport(width, screenDepth))
 			overflow := eval[int](b, fill+`, (e => e.scrollWidth - e.clientWidth)(document.querySelector(`+

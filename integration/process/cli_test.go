@@ -107,7 +107,11 @@ func TestCommandLine(t *testing.T) {
 		require.Regexp(t, `\nmax\.message\.bytes +2048 +\(topic\) +2\.0 KiB\n`, s.does("", "topic", "describe", "z"))
 		s.does("one\n", "produce", "z")
 		require.Equal(t, "z\na\nb\n", s.does("", "topic", "list", "--sort", "size", "--names"))
-		require.Regexp(t, `^topic +partitions +local size +remote size +oldest +on disks since +only remote\nz `, s.does("", "topic", "list", "--sort", "size"))
+		require.Regexp(
+			t,
+			`^topic +partitions +local size +remote size +oldest +on disks since +only remote\nz `,
+			s.does("", "topic", "list", "--sort", "size"),
+		)
 		s.fails(2, "", []string{"topic", "list", "--sort", "age"}, "name, size or traffic")
 
 		ctx, stop := context.WithCancel(t.Context())

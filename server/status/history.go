@@ -71,7 +71,7 @@ func (r *Reporter) serveHistory(ctx context.Context, _ peer.Identity, req broker
 		return ledHistories{}, errNotServing
 	}
 	led := ledHistories{Topics: map[string]ledHistory{}}
-	led.Unfinished = r.visitTimelines(ctx, req.Topic, func(t *timeline.Timeline, src timeline.Source, b *timeline.Budget) error {
+	add := func(t *timeline.Timeline, src timeline.Source, b *timeline.Budget) error {
 		history, err := t.History(src, b)
 		if err != nil {
 			return err
@@ -82,7 +82,8 @@ func (r *Reporter) serveHistory(ctx context.Context, _ peer.Identity, req broker
 		sum.Add(history)
 		led.Topics[id] = sum
 		return nil
-	})
+	}
+	led.Unfinished = r.visitTimelines(ctx, req.Topic, add)
 	return led, nil
 }
 
@@ -152,7 +153,7 @@ func (r *Reporter) serveExpiry(ctx context.Context, _ peer.Identity, req expiryR
 		return led, nil
 	}
 	settings := r.Replicas.SettingsUnder(topic, req.Configs)
-	led.Unfinished = r.visitTimelines(ctx, req.Topic, func(t *timeline.Timeline, src timeline.Source, b *timeline.Budget) error {
+	add := func(t *timeline.Timeline, src timeline.Source, b *timeline.Budget) error {
 		local := r.Replicas.Retention.StateOf(src.Status)
 		src.Now = local.Now
 		deleted, err := t.Expiry(src, local, settings, b)
@@ -162,7 +163,8 @@ func (r *Reporter) serveExpiry(ctx context.Context, _ peer.Identity, req expiryR
 		led.Partitions++
 		led.Add(deleted)
 		return nil
-	})
+	}
+	led.Unfinished = r.visitTimelines(ctx, req.Topic, add)
 	return led, nil
 }
 

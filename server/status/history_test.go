@@ -21,7 +21,11 @@ func TestAHistoryNeedsEveryLeader(t *testing.T) {
 			shop:  {1, timeline.History{OldestRemoteOnlyMs: 10, NewestRemoteOnlyMs: 40, RemoteOnlyBytes: 7}},
 			mixed: {1, timeline.History{OldestLocalMs: 20}},
 		}})
-		k.answer(2, historyMethod, ledHistories{Topics: map[string]ledHistory{shop: {1, timeline.History{OldestLocalMs: 30}}}})
+		k.answer(
+			2,
+			historyMethod,
+			ledHistories{Topics: map[string]ledHistory{shop: {1, timeline.History{OldestLocalMs: 30}}}},
+		)
 
 		all := fetch[report.Histories](k, report.HistoryPath)
 		want := report.History{OldestMs: 10, OnDisksSinceMs: 40, RemoteOnlyBytes: new(int64(7))}
@@ -34,7 +38,11 @@ func TestAHistoryNeedsEveryLeader(t *testing.T) {
 		require.Equal(k, report.Histories{Topics: map[string]report.History{"shop": want}},
 			fetch[report.Histories](k, report.HistoryPath))
 		k.mayDescribe(map[access.ResourceType]string{access.Topic: "mixed"})
-		require.Equal(k, report.Histories{Topics: map[string]report.History{}}, fetch[report.Histories](k, report.HistoryPath))
+		require.Equal(
+			k,
+			report.Histories{Topics: map[string]report.History{}},
+			fetch[report.Histories](k, report.HistoryPath),
+		)
 	})
 }
 

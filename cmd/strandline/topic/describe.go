@@ -142,7 +142,8 @@ func printUse(out io.Writer, use recordFacts) error {
 		readers = append(readers, "none that you may see")
 	}
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
-	fmt.Fprintf(w, "\n%snewest timestamp\t%s\ngroups\t%s\n", historyLines(use.History), lastWrite, strings.Join(readers, "\n\t"))
+	fmt.Fprintf(w, "\n%snewest timestamp\t%s\ngroups\t%s\n",
+		historyLines(use.History), lastWrite, strings.Join(readers, "\n\t"))
 	return w.Flush()
 }
 

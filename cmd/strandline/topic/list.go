@@ -118,7 +118,8 @@ func (f *topicFlags) printList(rows []listRow) error {
 	}
 	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
 	if !f.namesOnly && len(rows) > 0 {
-		fmt.Fprintln(w, "topic\tpartitions\tlocal size\tremote size"+rates("in", "out")+"\toldest\ton disks since\tonly remote")
+		fmt.Fprintf(w, "topic\tpartitions\tlocal size\tremote size%s\toldest\ton disks since\tonly remote\n",
+			rates("in", "out"))
 	}
 	for _, t := range rows {
 		if f.namesOnly {
