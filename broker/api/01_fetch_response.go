@@ -2,6 +2,7 @@ package api
 
 import (
 	"encoding/binary"
+	"errors"
 
 	"strandline/broker/bucket/traffic"
 	"strandline/broker/partition"
@@ -95,11 +96,10 @@ type fetchEncoder struct {
 func (e *fetchEncoder) encodePartition(index int32, p *fetchPartition) {
 	if p.code == codeNone && p.hasOffsets {
 		mark := e.out.Mark()
-		if e.tryEncodePartitionData(index, p) {
+		if p.code = e.encodePartitionData(index, p); p.code == codeNone {
 			return
 		}
 		e.out.Rollback(mark)
-		p.code = codeKafkaStorageError
 	}
 	p.result.Release()
 	if p.code == codeKafkaStorageError && e.version <= 5 {
@@ -124,10 +124,15 @@ func (e *fetchEncoder) encodePartition(index int32, p *fetchPartition) {
 	e.encodeCurrentLeaderTag(p)
 }
 
-// tryEncodePartitionData encodes a partition's data. It returns false if a region cannot be read.
-func (e *fetchEncoder) tryEncodePartitionData(index int32, p *fetchPartition) bool {
+// codeOfFailedCheck replaces records that fail a check which was left to the sender. Every client retries it without
+// telling its application. That read finds the damage before its response begins, and turns to another copy.
+const codeOfFailedCheck = codeNotLeaderOrFollower
+
+// encodePartitionData encodes a partition's data. It returns an error code if a region cannot be used.
+func (e *fetchEncoder) encodePartitionData(index int32, p *fetchPartition) int16 {
 	r := &p.result
 	e.int32(index)
+	withdrawal := wire.Withdrawal{CodeAt: len(e.out.Buf), Code: codeOfFailedCheck}
 	e.int16(codeNone)
 	e.int64(int64(r.HighWatermark))
 	if e.version >= 4 {
@@ -153,21 +158,21 @@ func (e *fetchEncoder) tryEncodePartitionData(index int32, p *fetchPartition) bo
 	if r.Tier == partition.Remote {
 		tier = wire.RemoteTier
 	}
-	for len(r.Regions) > 0 {
-		region := r.Regions[0]
-		r.Regions = r.Regions[1:]
-		if err := e.out.AddRegion(region, tier); err != nil {
-			e.f.h.cfg.Logger.Error("fetch failed", "error", err)
-			r.Release()
-			return false
-		}
+	regions := r.Regions
+	r.Regions = nil
+	switch err := e.out.AddRecords(regions, tier, withdrawal); {
+	case errors.Is(err, wire.ErrFailedCheck):
+		return codeOfFailedCheck
+	case err != nil:
+		e.f.h.cfg.Logger.Error("fetch failed", "error", err)
+		return codeKafkaStorageError
 	}
 	if !e.flexible {
-		return true
+		return codeNone
 	}
 	if r.Diverging == nil {
 		e.emptyTags()
-		return true
+		return codeNone
 	}
 	e.uvarint(1) // one tag: number 0, 13 bytes
 	e.uvarint(0)
@@ -175,7 +180,7 @@ func (e *fetchEncoder) tryEncodePartitionData(index int32, p *fetchPartition) bo
 	e.int32(int32(r.Diverging.LeaderEpoch))
 	e.int64(int64(r.Diverging.EndOffset))
 	e.uvarint(0)
-	return true
+	return codeNone
 }
 
 // encodeAbortedTxns encodes the aborted transactions, or null for read_uncommitted and for

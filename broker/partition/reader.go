@@ -105,6 +105,7 @@ func (rd *reader) readLocal(req ReadRequest) (ReadResult, error) {
 				Bytes:      int(slice.Bytes),
 				NextOffset: slice.NextOffset,
 				More:       slice.NextOffset < bound,
+				Cold:       slice.Cold,
 				Aborted:    slice.Aborted,
 			}), nil
 		case errors.Is(err, locallog.ErrNotLocal), errors.Is(err, locallog.ErrOffsetOutOfRange):
@@ -120,11 +121,12 @@ func (rd *reader) readLocal(req ReadRequest) (ReadResult, error) {
 // readLogSlice reads local batches below a bound.
 func (rd *reader) readLogSlice(req *ReadRequest, bound cluster.Offset) (locallog.Slice, error) {
 	options := locallog.ReadOptions{
-		Bound:       bound,
-		MaxBytes:    req.MaxBytes,
-		MinOneBatch: req.MinOneBatch,
-		Committed:   req.ReadCommitted && req.Replica < 0,
-		Verify:      req.Verify,
+		Bound:        bound,
+		MaxBytes:     req.MaxBytes,
+		MinOneBatch:  req.MinOneBatch,
+		Committed:    req.ReadCommitted && req.Replica < 0,
+		Verify:       req.Verify,
+		SenderCopies: req.SenderCopies,
 	}
 	rd.log.moving.RLock()
 	defer rd.log.moving.RUnlock()
@@ -132,6 +134,16 @@ func (rd *reader) readLogSlice(req *ReadRequest, bound cluster.Offset) (locallog
 		options.Bound = min(bound, rd.LastStableOffset()) // a truncation may have removed a marker meanwhile
 	}
 	return rd.log.raw().ReadWith(req.Offset, options)
+}
+
+// Preload loads the start of a coming Read into the page cache, and waits for the disk.
+func (rd *reader) Preload(from cluster.Offset, maxBytes int) {
+	if rd.attached() || from < rd.firstLocalReadOffset() {
+		return
+	}
+	rd.log.moving.RLock()
+	defer rd.log.moving.RUnlock()
+	rd.log.raw().Preload(from, maxBytes)
 }
 
 // withWatermarks adds the partition's watermarks and log start offset to a read's result.

@@ -14,7 +14,8 @@
 // Errors: ErrFrameSize for a frame of a negative, too small or too large size,
 // ErrMalformed for a request that cannot be decoded, ErrUnsupported for an API
 // or version that is not served; the caller closes the connection on each.
-// ErrShortRegion where a file ended before the region sent from it.
+// ErrShortRegion where a file ended before the region sent from it. ErrFailedCheck
+// where a region's Verifier refused it.
 //
 // Invariants:
 //
@@ -28,4 +29,6 @@
 //	    own bytes plus a constant.
 //	W5  No string of a request that passes CheckShape, or of a response from
 //	    AppendResponse, is longer than StringBytesMax.
+//	W6  No byte of a Region with a Verifier is sent unless it is disk.AsWritten
+//	    or has passed. A failure that AddRecords cannot withdraw ends the connection.
 package wire

@@ -123,52 +123,91 @@ func (s *Sender) write(b []byte) error {
 	return nil
 }
 
-// copyAll sends o without sendfile, copying its bytes and regions through one buffer. It fills the buffer before each
-// write, so that many small regions need only a few TLS records.
+// copyAll sends o without sendfile.
 func (s *Sender) copyAll(o *Out) error {
-	buffer := GetBuffer(min(o.Bytes(), copyBufferBytes))
+	size := min(o.Bytes(), copyBufferBytes)
+	buffer := GetBuffer(size)
 	defer buffer.Free()
-	b := buffer.B[:min(o.Bytes(), copyBufferBytes)]
-	used, from := 0, 0
-	// add copies n bytes into the buffer, flushing it when full. fill must supply the source's bytes starting at off.
-	add := func(n int64, fill func(chunk []byte, off int64) error) error {
-		for off := int64(0); off < n; {
-			if used == len(b) {
-				if err := s.write(b); err != nil {
-					return err
-				}
-				used = 0
-			}
-			chunk := b[used:][:min(n-off, int64(len(b)-used))]
-			if err := fill(chunk, off); err != nil {
-				return err
-			}
-			used, off = used+len(chunk), off+int64(len(chunk))
-		}
-		return nil
-	}
-	fromBuf := func(chunk []byte, off int64) error {
-		copy(chunk, o.Buf[from+int(off):])
-		return nil
-	}
+	w := gatherer{sender: s, buf: buffer.B[:0:size]}
+	from := 0
 	for i := range o.regions {
+		s.verifyOrWithdraw(o, i) // before the partition's error code is sent
 		p := &o.regions[i]
-		if err := add(int64(p.at-from), fromBuf); err != nil {
+		if err := w.addBytes(o.Buf[from:p.at]); err != nil {
 			return err
 		}
 		from = p.at
-		if err := add(p.region.Bytes, func(chunk []byte, off int64) error {
-			return s.readRegion(p.region, chunk, off)
-		}); err != nil {
+		if err := w.addRegion(p); err != nil {
 			return err
 		}
 		s.stats.add(p.tier, CopyPath, p.region.Bytes)
 		p.release()
 	}
-	if err := add(int64(len(o.Buf)-from), fromBuf); err != nil {
+	if err := w.addBytes(o.Buf[from:]); err != nil {
 		return err
 	}
-	return s.write(b[:used])
+	return w.flush()
+}
+
+// gatherer fills one buffer before each write, so that many small regions need only a few TLS records.
+type gatherer struct {
+	sender *Sender
+	buf    []byte
+}
+
+func (g *gatherer) flush() error {
+	full := g.buf
+	g.buf = g.buf[:0]
+	return g.sender.write(full)
+}
+
+// extend adds room for up to n bytes to the buffer, and returns that room.
+func (g *gatherer) extend(n int64) ([]byte, error) {
+	if len(g.buf) == cap(g.buf) {
+		if err := g.flush(); err != nil {
+			return nil, err
+		}
+	}
+	used := len(g.buf)
+	g.buf = g.buf[:min(int64(used)+n, int64(cap(g.buf)))]
+	return g.buf[used:], nil
+}
+
+func (g *gatherer) addBytes(data []byte) error {
+	if len(data) >= copyBufferBytes { // they fill a write by themselves
+		if err := g.flush(); err != nil {
+			return err
+		}
+		return g.sender.write(data)
+	}
+	for len(data) > 0 {
+		room, err := g.extend(int64(len(data)))
+		if err != nil {
+			return err
+		}
+		data = data[copy(room, data):]
+	}
+	return nil
+}
+
+func (g *gatherer) addRegion(p *placedRegion) error {
+	if data, ok := p.region.InMemory(); ok && p.region.Verifier == nil {
+		return g.addBytes(data)
+	}
+	for off := int64(0); off < p.region.Bytes; {
+		room, err := g.extend(p.region.Bytes - off)
+		if err != nil {
+			return err
+		}
+		if err := g.sender.readRegion(p.region, room, off); err != nil {
+			return err
+		}
+		if err := p.verifyIfNeeded(off, int64(len(room))); err != nil {
+			return err
+		}
+		off += int64(len(room))
+	}
+	return nil
 }
 
 // readRegion fills b from offset off of the region. A read that may block on the disk

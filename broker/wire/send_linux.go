@@ -64,14 +64,16 @@ func (s *Sender) sendBytes(fd, end, flags int) bool {
 // sendRegion sends the rest of a region from its file, at explicit positions.
 func (s *Sender) sendRegion(fd int, p *placedRegion) bool {
 	r := p.region
-	file, ok := r.Handle.File().Fd()
-	if !ok {
+	if _, ok := r.Handle.File().Fd(); !ok {
 		return s.sendCopied(fd, p)
 	}
 	for s.sentRegion < r.Bytes {
 		n := min(r.Bytes-s.sentRegion, cachedChunkBytes)
+		if s.err = p.verifyIfNeeded(s.sentRegion, n); s.err != nil {
+			return false
+		}
 		cold := !r.Resident && !s.nextInPageCache(r, n)
-		n, err := s.sendfile(fd, int(file), r, n, cold)
+		n, err := s.sendfile(fd, r, n, cold)
 		switch {
 		case err == nil && n == 0:
 			r.Handle.Fail(ErrShortRegion)
@@ -97,14 +99,12 @@ func (s *Sender) sendRegion(fd int, p *placedRegion) bool {
 	return true
 }
 
-func (s *Sender) sendfile(fd, file int, r disk.Region, n int64, cold bool) (int64, error) {
+func (s *Sender) sendfile(fd int, r disk.Region, n int64, cold bool) (int64, error) {
 	if cold {
 		n = min(n, diskChunkBytes)
 		defer s.gate.acquire(r)()
 	}
-	position := r.Position + s.sentRegion
-	m, err := unix.Sendfile(fd, file, &position, int(n))
-	return int64(m), err
+	return disk.Sendfile(fd, r.Handle.File(), r.Position+s.sentRegion, n)
 }
 
 // nextInPageCache reports whether the next n bytes of the region are in the page cache.
@@ -122,6 +122,9 @@ func (s *Sender) nextInPageCache(r disk.Region, n int64) bool {
 
 // sendCopied sends the rest of a region whose file has no descriptor. Bytes in memory go to the socket as they are.
 func (s *Sender) sendCopied(fd int, p *placedRegion) bool {
+	if s.err = p.verifyIfNeeded(0, p.region.Bytes); s.err != nil {
+		return false
+	}
 	if data, ok := p.region.InMemory(); ok {
 		return s.sendRegionBytes(fd, data[s.sentRegion:], p.tier)
 	}

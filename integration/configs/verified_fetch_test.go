@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -29,18 +30,20 @@ func verifiedFetches(t *testing.T) {
 		{settings: []string{"fetch.verify.checksums=never"}},
 	} {
 		n := withTLS(t, c.settings...)
-		topics := n.withWrongLocalValues(3)
+		topics := n.withWrongLocalValues(4)
 		socket, err := tls.Dial("tcp", n.tlsAddr, n.ca.Client())
 		require.NoError(t, err)
 		require.Equal(t, c.plaintext, n.fetchesSoundValue(kit.Dial(t, n.Addr), topics[0]), c.settings)
 		require.Equal(t, c.tls, n.fetchesSoundValue(kit.NewRaw(t, socket), topics[1]), c.settings)
 		if c.settings == nil {
 			require.Equal(t, soundValue, n.takeFromQueue(topics[2]))
+			n.checkFailureBesideSoundTopic(kit.NewRaw(t, socket), topics[3])
 		}
 	}
 }
 
-var soundValue = bytes.Repeat([]byte("x"), 100)
+// soundValue is too large for the buffer of a response, so under TLS it is verified while that is sent.
+var soundValue = bytes.Repeat([]byte("x"), 30_000)
 
 // withWrongLocalValues returns topics with one uploaded record each. It restarts the broker.
 func (s secured) withWrongLocalValues(count int) (topics []string) {
@@ -67,10 +70,25 @@ func (s secured) withWrongLocalValues(count int) (topics []string) {
 func (s secured) fetchesSoundValue(conn *kit.Raw, topic string) bool {
 	var batches []byte
 	s.eventually("a fetch returns records", func() bool {
-		batches = conn.Call(kit.Fetch(12, topic, 0, 0, 1<<20)).(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches
-		return len(batches) > 0
+		p := conn.Call(kit.Fetch(12, topic, 0, 0, 1<<20)).(*kmsg.FetchResponse).Topics[0].Partitions[0]
+		batches = p.RecordBatches
+		return p.ErrorCode == 0 && len(batches) > 0
 	})
 	return bytes.Contains(batches, soundValue)
+}
+
+// checkFailureBesideSoundTopic looks at the response in which a damaged topic is first read under TLS.
+func (s secured) checkFailureBesideSoundTopic(conn *kit.Raw, damaged string) {
+	sound := s.create(1)
+	s.write(sound, 1, len(soundValue), time.Now())
+	s.writable(damaged, 1)
+	req := kit.Fetch(12, damaged, 0, 0, 1<<20)
+	req.Topics = append(req.Topics, kit.Fetch(12, sound, 0, 0, 1<<20).Topics...)
+	topics := conn.Call(req).(*kmsg.FetchResponse).Topics
+	require.Equal(s.t, kerr.NotLeaderForPartition.Code, topics[0].Partitions[0].ErrorCode)
+	require.False(s.t, bytes.Contains(topics[0].Partitions[0].RecordBatches, soundValue[:10]))
+	require.True(s.t, bytes.Contains(topics[1].Partitions[0].RecordBatches, soundValue))
+	require.True(s.t, s.fetchesSoundValue(conn, damaged))
 }
 
 // takeFromQueue returns the first value that a share group gets under TLS.

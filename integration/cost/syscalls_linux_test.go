@@ -68,6 +68,9 @@ func TestSystemCalls(t *testing.T) {
 				if kind == "clock_gettime" {
 					// Background work reads the clock at each yield, in bursts of hundreds.
 					require.Less(t, each, 1+background, kind)
+				} else if kind == "cachestat" {
+					// One precedes each call that could load a page of a log, and one serves the read-ahead.
+					require.LessOrEqual(t, each, l.calls["pread64"]+l.calls["sendfile"]+l.calls["pwrite64"]+1, kind)
 				} else if !slices.Contains(waiting, kind) {
 					require.LessOrEqual(t, each, l.calls[kind]+spare, kind)
 					// A socket that has nothing, or no room, says so before it is waited for.

@@ -67,6 +67,8 @@ type File interface {
 	// Fd returns the descriptor, and false where there is none (in memory).
 	// It is valid until Close.
 	Fd() (uintptr, bool)
+	// Origin returns what TrackOrigin and AsWritten keep about the file, or nil.
+	Origin() *PageOrigin
 	// Close releases the descriptor. It syncs nothing.
 	Close() error
 }

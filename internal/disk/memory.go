@@ -25,5 +25,6 @@ func (m memoryFile) SyncData() error                     { return nil }
 func (m memoryFile) Size() (int64, error)                { return int64(len(m.data)), nil }
 func (m memoryFile) Name() string                        { return m.name }
 func (m memoryFile) Fd() (uintptr, bool)                 { return 0, false }
+func (m memoryFile) Origin() *PageOrigin                 { return nil }
 func (m memoryFile) Close() error                        { return nil }
 func (m memoryFile) Preload(int64, int64)                {}

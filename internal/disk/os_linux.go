@@ -64,6 +64,7 @@ func (f *osFile) WriteV(bufs [][]byte, off int64) (int, error) {
 	if len(bufs) == 1 {
 		return f.WriteAt(bufs[0], off)
 	}
+	f.origin.giveUp() // it follows only WriteAt
 	total := 0
 	for len(bufs) > 0 {
 		if len(bufs[0]) == 0 {

@@ -3,7 +3,6 @@ package disk
 import (
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
@@ -19,11 +18,7 @@ const (
 	// sequentialGapBytesMax is how far past the end of a read the same reader's next read may start.
 	sequentialGapBytesMax = 2 << 20
 	readersPerFileMax     = 8
-	// backgroundLoadsMax bounds the process's loads ahead of readers, since each holds a thread.
-	backgroundLoadsMax = 8
 )
-
-var backgroundLoads atomic.Int32
 
 // ReadAhead loads one file into the page cache for its sequential readers. The zero value is ready to use.
 //
@@ -41,7 +36,7 @@ type sequentialReader struct {
 	movedAt  time.Time // when from last changed
 	window   int64     // how far past to the file should be loaded
 	loaded   int64     // the file has been loaded up to here
-	loading  bool      // a goroutine is filling the window
+	loading  bool      // a load of the window is queued or running
 }
 
 // advance records a read, and fits the window to the reader's pace. The window never exceeds what the
@@ -67,21 +62,22 @@ func (r *sequentialReader) windowRunsLow() bool {
 // also loads the following bytes in the background. It leaves a very large range to the kernel, so that
 // the caller can send one part while the disk reads the next.
 //
-// cached is true if it has seen all those bytes in the page cache, so that the caller need not ask again.
-func (a *ReadAhead) Load(h *Handle, from, to int64) (cached bool) {
+// cached is true if it has seen all those bytes in the page cache, so that the caller need not ask again. waited is true
+// if it had to load some of them.
+func (a *ReadAhead) Load(h *Handle, from, to int64) (cached, waited bool) {
 	if to <= from || to-from > readAheadBytesMax {
-		return false
+		return false, false
 	}
 	r := a.continueReader(from, to)
 	if r == nil {
 		if InPageCache(h.file, from, to-from) {
-			return true
+			return true, false
 		}
 		r = a.addReader(from, to)
 	}
-	a.loadUpTo(h.file, r, to)
+	waited = a.loadUpTo(h.file, r, to)
 	a.startFillingWindow(h, r)
-	return false
+	return false, waited
 }
 
 // continueReader advances the reader that is closest behind a read, or returns nil if none is near.
@@ -116,9 +112,10 @@ func (a *ReadAhead) addReader(from, to int64) *sequentialReader {
 }
 
 // loadUpTo may run twice at once, if a reader catches up with its background load. Both then wait for the same pages.
-func (a *ReadAhead) loadUpTo(f File, r *sequentialReader, end int64) {
+func (a *ReadAhead) loadUpTo(f File, r *sequentialReader, end int64) (waited bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	waited = r.loaded < end
 	for r.loaded < end {
 		from := r.loaded
 		n := min(end-from, preloadStepBytes)
@@ -127,6 +124,7 @@ func (a *ReadAhead) loadUpTo(f File, r *sequentialReader, end int64) {
 		a.mu.Lock()
 		r.loaded = max(r.loaded, from+n)
 	}
+	return waited
 }
 
 func (a *ReadAhead) startFillingWindow(h *Handle, r *sequentialReader) {
@@ -135,19 +133,14 @@ func (a *ReadAhead) startFillingWindow(h *Handle, r *sequentialReader) {
 	if r.loading || !r.windowRunsLow() {
 		return
 	}
-	if backgroundLoads.Add(1) > backgroundLoadsMax {
-		backgroundLoads.Add(-1)
-		return
-	}
-	r.loading = true
 	end := r.to + r.window
-	h.Acquire() // cannot fail: the caller holds a reference
-	go func() {
-		defer backgroundLoads.Add(-1)
-		defer h.Release()
-		a.loadUpTo(h.file, r, end)
+	r.loading = LoadInBackground(func() {
+		if h.Acquire() {
+			a.loadUpTo(h.file, r, end)
+			h.Release()
+		}
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		r.loading = false
-	}()
+	})
 }

@@ -42,7 +42,8 @@ func TestReadAhead(t *testing.T) {
 				for i := range int64(reads) {
 					for reader := range c.readers {
 						from := reader<<30 + i*c.stride
-						require.False(t, a.Load(h, from, from+mib))
+						cached, _ := a.Load(h, from, from+mib)
+						require.False(t, cached)
 						synctest.Wait()
 					}
 					time.Sleep(c.pause)
@@ -61,7 +62,9 @@ func TestReadAhead(t *testing.T) {
 func TestReadAheadLeavesCachedFilesAlone(t *testing.T) {
 	f := &preloadCounter{File: MemoryFile("f", nil)}
 	var a ReadAhead
-	require.True(t, a.Load(NewHandle(f, nil), 0, mib))
+	cached, waited := a.Load(NewHandle(f, nil), 0, mib)
+	require.True(t, cached)
+	require.False(t, waited)
 	require.Zero(t, f.bytes.Load())
 	require.Empty(t, a.readers)
 }
@@ -73,5 +76,7 @@ func TestReadAheadSeesAMissAnywhereInTheRange(t *testing.T) {
 	defer h.Release()
 	_, err = file.WriteAt([]byte{1}, 4*mib-1) // the hole before it is not in the page cache
 	require.NoError(t, err)
-	require.False(t, new(ReadAhead).Load(h, 0, 4*mib))
+	cached, waited := new(ReadAhead).Load(h, 0, 4*mib)
+	require.False(t, cached)
+	require.True(t, waited)
 }

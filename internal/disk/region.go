@@ -100,6 +100,15 @@ type Region struct {
 	Resident bool
 	// Deleted, if not nil, becomes true when the owner deletes the file. The Region then keeps its disk space taken.
 	Deleted *atomic.Bool
+	// Verifier, if not nil, says that nobody has checked the bytes. They may be sent only while AsWritten is true of them,
+	// or after they have passed it.
+	Verifier Verifier
+}
+
+// Verifier checks a Region's bytes on behalf of the file's owner, who learns of a failure.
+type Verifier interface {
+	// Verify takes the Region, a copy of it in memory, or a part that holds whole units of the file's format.
+	Verify(r Region) error
 }
 
 // ReadAt fills p with the region's bytes from off (relative to the region). EIO gives ErrUnreadable, and the file's

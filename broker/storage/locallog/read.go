@@ -27,6 +27,8 @@ type Slice struct {
 	NextOffset cluster.Offset
 	// Aborted lists the aborted transactions that overlap the slice. Only ReadOptions.Committed and OpenSpan set it.
 	Aborted []producerstate.AbortedTxn
+	// Cold says that the read has waited for the disk.
+	Cold bool
 }
 
 // Release releases the slice's file regions.
@@ -54,11 +56,19 @@ type ReadOptions struct {
 	Committed bool
 	// Verify finds unknown damage before it gets into the slice (segment S9).
 	Verify bool
+	// SenderCopies leaves that to the caller, which must then use the Verifier of each region that has one.
+	SenderCopies bool
 }
 
 // ReadWith is Read with further options.
 func (l *Log) ReadWith(from cluster.Offset, o ReadOptions) (Slice, error) {
-	lim := segment.ReadLimits{Bound: o.Bound, MaxBytes: int64(o.MaxBytes), MinOne: o.MinOneBatch, Verify: o.Verify}
+	lim := segment.ReadLimits{
+		Bound:        o.Bound,
+		MaxBytes:     int64(o.MaxBytes),
+		MinOne:       o.MinOneBatch,
+		Verify:       o.Verify,
+		SenderCopies: o.SenderCopies,
+	}
 	slice := Slice{NextOffset: from}
 	err := l.withCurrentSegments(func(s *segmentList) error {
 		slice.Release()
@@ -79,6 +89,16 @@ func (l *Log) ReadWith(from cluster.Offset, o ReadOptions) (Slice, error) {
 		slice.Release()
 	}
 	return slice, err
+}
+
+// Preload loads the start of a coming read into the page cache, and waits for the disk. It ignores errors.
+func (l *Log) Preload(from cluster.Offset, maxBytes int) {
+	if l.checkUsable() != nil {
+		return
+	}
+	if s := l.segments.Load(); l.checkInRange(from, s) == nil && from < l.EndOffset() {
+		s.list[s.indexOf(from)].Preload(from, int64(maxBytes))
+	}
 }
 
 // withCurrentSegments runs fn on the current segments. It retries if fn failed because
@@ -163,6 +183,7 @@ func (l *Log) readFrom(s *segmentList, lim segment.ReadLimits, slice *Slice) err
 			slice.Regions = append(slice.Regions, region)
 			slice.Bytes += bytes
 			slice.NextOffset = r.Next
+			slice.Cold = slice.Cold || r.Cold
 			lim.MaxBytes -= bytes
 			lim.MinOne = false
 		}

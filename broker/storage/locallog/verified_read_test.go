@@ -9,6 +9,7 @@ import (
 
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/internal/disk/disktest"
 )
 
@@ -16,9 +17,27 @@ func readVerified(l *Log, from cluster.Offset, maxBytes int) (Slice, error) {
 	return l.ReadWith(from, ReadOptions{Bound: l.EndOffset(), MaxBytes: maxBytes, MinOneBatch: true, Verify: true})
 }
 
+// readAndCopy is readVerified for a sender that verifies its copy. It retries a failed check, as a client would.
+func readAndCopy(l *Log, from cluster.Offset, maxBytes int) (Slice, error) {
+	o := ReadOptions{Bound: l.EndOffset(), MaxBytes: maxBytes, MinOneBatch: true, Verify: true, SenderCopies: true}
+	s, err := l.ReadWith(from, o)
+	for _, r := range s.Regions {
+		data := make([]byte, r.Bytes)
+		_, _ = r.ReadAt(data, 0)
+		copied := disk.Region{Handle: disk.NewHandle(disk.MemoryFile("", data), nil), Bytes: r.Bytes}
+		if r.Verifier != nil && r.Verifier.Verify(copied) != nil {
+			s.Release()
+			return l.ReadWith(from, o)
+		}
+	}
+	return s, err
+}
+
+type verifiedRead func(l *Log, from cluster.Offset, maxBytes int) (Slice, error)
+
 // readAfterFlip changes one bit in a batch of the first segment, and reads from the batch first on. It must get
 // all the other batches.
-func readAfterFlip(t *testing.T, sealed bool, bad, bit, first, maxBytes int) {
+func readAfterFlip(t *testing.T, read verifiedRead, sealed bool, bad, bit, first, maxBytes int) {
 	now := startTime
 	cfg := config(disktest.NewCrash(1))
 	cfg.Now = func() time.Time { return now }
@@ -34,7 +53,7 @@ func readAfterFlip(t *testing.T, sealed bool, bad, bit, first, maxBytes int) {
 
 	got := []recordbatch.Batch{}
 	for from := all[first].BaseOffset(); from < l.EndOffset(); {
-		s, err := readVerified(l, from, maxBytes)
+		s, err := read(l, from, maxBytes)
 		if err != nil {
 			var d Damage
 			require.ErrorAs(t, err, &d)
@@ -56,8 +75,10 @@ func TestVerifiedReadReturnsNoFlippedBit(t *testing.T) {
 		for bad := range 10 {
 			for _, sealed := range []bool{false, true} {
 				for _, maxBytes := range []int{1, 500, 1 << 20} {
-					readAfterFlip(t, sealed, bad, bit, 0, maxBytes)
-					readAfterFlip(t, sealed, bad, bit, bad, maxBytes)
+					for _, read := range []verifiedRead{readVerified, readAndCopy} {
+						readAfterFlip(t, read, sealed, bad, bit, 0, maxBytes)
+						readAfterFlip(t, read, sealed, bad, bit, bad, maxBytes)
+					}
 				}
 			}
 		}
@@ -100,4 +121,31 @@ func TestOnlyVerifiedReadsOfOlderRecordsReadTheFile(t *testing.T) {
 	older := l.Bytes()
 	appendBatch(t, l, 5)
 	require.GreaterOrEqual(t, cost(0, true), older, "a check expires")
+}
+
+func TestVerifiedReadOfLargeBatchesReadsEachByteOnce(t *testing.T) {
+	for _, senderCopies := range []bool{false, true} {
+		var bytesRead int64
+		now := startTime
+		cfg := config(disktest.NewFault(disktest.NewCrash(1), func(op disktest.Op) error {
+			if op.Kind == disktest.OpReadAt {
+				bytesRead += op.Bytes
+			}
+			return nil
+		}))
+		cfg.Settings.SegmentBytes = 1 << 30
+		cfg.Now = func() time.Time { return now }
+		l := openLog(t, cfg)
+		for _, records := range []int{30_000, 5000, 5000, 1, 20_000} {
+			appendBatch(t, l, records)
+		}
+		now = now.Add(time.Hour)
+		s, err := l.ReadWith(0, ReadOptions{Bound: l.EndOffset(), MaxBytes: 1 << 30, Verify: true, SenderCopies: senderCopies})
+		require.NoError(t, err)
+		if senderCopies {
+			require.NoError(t, s.Regions[0].Verifier.Verify(s.Regions[0]))
+		}
+		s.Release()
+		require.Equal(t, l.Bytes(), bytesRead)
+	}
 }

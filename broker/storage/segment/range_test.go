@@ -121,7 +121,7 @@ func requireRange(t *testing.T, s *Segment, headers []Header, from cluster.Offse
 		in = in[1:]
 	}
 	if len(in) == 0 {
-		require.Equal(t, Range{s.Bytes(), s.Bytes(), from, true, false}, got, "from %d, %+v", from, lim)
+		require.Equal(t, Range{Start: s.Bytes(), End: s.Bytes(), Next: from, AtEnd: true}, got, "from %d, %+v", from, lim)
 		return
 	}
 	start, end, n := in[0].Position, in[0].Position, 0
@@ -379,7 +379,7 @@ func TestReadsOfALookup(t *testing.T) {
 		require.LessOrEqual(t, read[s.logName], 1, "offset %d", o)
 	}
 	part := func(from, to cluster.Offset) Range {
-		return Range{int64(from) * size, int64(to) * size, base + to, to == 4000, false}
+		return Range{Start: int64(from) * size, End: int64(to) * size, Next: base + to, AtEnd: to == 4000}
 	}
 	for o := cluster.Offset(3); o < 3900; o += 100 {
 		r, err := s.Range(base+o, ReadLimits{Bound: base + 4000, MaxBytes: 10*size + size/2})
@@ -399,7 +399,7 @@ func TestReadsOfALookup(t *testing.T) {
 	clear(read)
 	r, err := s.Range(base+4000, ReadLimits{Bound: base + 4000, MaxBytes: 1 << 30})
 	require.NoError(t, err)
-	require.Equal(t, Range{s.Bytes(), s.Bytes(), base + 4000, true, false}, r)
+	require.Equal(t, Range{Start: s.Bytes(), End: s.Bytes(), Next: base + 4000, AtEnd: true}, r)
 	for _, bytes := range []int64{s.Bytes(), 1 << 30} {
 		r, err = s.Range(base, ReadLimits{Bound: base + 4000, MaxBytes: bytes})
 		require.NoError(t, err)
@@ -438,7 +438,7 @@ func TestReadsAmongLargeBatches(t *testing.T) {
 	reads = 0
 	r, err := s.Range(46, ReadLimits{Bound: 48, MaxBytes: 1 << 30})
 	require.NoError(t, err)
-	require.Equal(t, Range{23 * size, 24 * size, 48, true, false}, withoutCached(r))
+	require.Equal(t, Range{Start: 23 * size, End: 24 * size, Next: 48, AtEnd: true}, withoutCached(r))
 	require.Zero(t, reads)
 	// Written, the index is in memory, so that all reads are of the log.
 	index, err := s.OffsetIndex()

@@ -198,30 +198,54 @@ type LocatedBatch struct {
 func Batches(src io.ReaderAt, size int64, from int64, base cluster.Offset, name string) iter.Seq2[LocatedBatch, error] {
 	return func(yield func(LocatedBatch, error) bool) {
 		buf := batchBuffers.Get().(*[]byte)
-		defer releaseBatchBuffer(buf)
-		bufStart := from
-		past := base + segmentOffsetsMax
-		for pos := from; pos < size; {
-			b, err := batchAt(src, size, pos, buf, &bufStart)
-			if err == nil {
-				err = b.Verify()
-			}
-			if err == nil {
-				err = checkOffsetOrder(b.BaseOffset(), b.NextOffset(), base, past)
-			}
-			if err != nil {
-				if !errors.As(err, new(readError)) {
-					err = &CorruptError{name, pos, err}
-				}
-				yield(LocatedBatch{Position: pos}, err)
-				return
-			}
-			if !yield(LocatedBatch{pos, b}, nil) {
-				return
-			}
-			pos += int64(len(b))
-			base = b.NextOffset()
+		r := batchReader{src: src, size: size, buf: *buf, bufStart: from}
+		defer func() {
+			*buf = r.buf
+			releaseBatchBuffer(buf)
+		}()
+		r.yieldVerified(base, name, yield)
+	}
+}
+
+// batchesInMemory is Batches for bytes that have been read. It copies nothing.
+func batchesInMemory(data []byte, base cluster.Offset, name string) iter.Seq2[LocatedBatch, error] {
+	return func(yield func(LocatedBatch, error) bool) {
+		r := batchReader{size: int64(len(data)), buf: data}
+		r.yieldVerified(base, name, yield)
+	}
+}
+
+// batchReader reads the batches of a file in order, and each byte once.
+type batchReader struct {
+	src  io.ReaderAt
+	size int64
+	// buf has the file's bytes from bufStart on.
+	buf      []byte
+	bufStart int64
+}
+
+func (r *batchReader) yieldVerified(base cluster.Offset, name string, yield func(LocatedBatch, error) bool) {
+	past := base + segmentOffsetsMax
+	for pos := r.bufStart; pos < r.size; {
+		b, err := r.batchAt(pos)
+		if err == nil {
+			err = b.Verify()
 		}
+		if err == nil {
+			err = checkOffsetOrder(b.BaseOffset(), b.NextOffset(), base, past)
+		}
+		if err != nil {
+			if !errors.As(err, new(readError)) {
+				err = &CorruptError{name, pos, err}
+			}
+			yield(LocatedBatch{Position: pos}, err)
+			return
+		}
+		if !yield(LocatedBatch{pos, b}, nil) {
+			return
+		}
+		pos += int64(len(b))
+		base = b.NextOffset()
 	}
 }
 
@@ -230,39 +254,46 @@ type readError struct{ error }
 
 func (e readError) Unwrap() error { return e.error }
 
-// batchAt returns the batch at file position pos. buf caches the file's bytes from *bufStart on, and is refilled as
-// needed.
-func batchAt(src io.ReaderAt, size, pos int64, buf *[]byte, bufStart *int64) (recordbatch.Batch, error) {
-	need := int64(recordbatch.HeaderBytes)
-	for {
-		if size-pos < need {
-			return nil, fmt.Errorf("%w: %d bytes of %d", ErrTornTail, size-pos, need)
-		}
-		at := pos - *bufStart
-		if at+need > int64(len(*buf)) {
-			n := min(max(need, batchChunkBytes), size-pos)
-			if int64(cap(*buf)) < n {
-				*buf = make([]byte, 0, n)
-			}
-			got, err := readAtLeast(src, (*buf)[:n], pos, int(need))
-			if isUnreadable(err) {
-				return nil, err
-			}
-			if err != nil {
-				return nil, readError{err}
-			}
-			*buf = (*buf)[:got]
-			*bufStart, at = pos, 0
-		}
-		p := (*buf)[at:]
-		bytes, err := recordbatch.PeekSize(p)
-		if err != nil {
-			return nil, err
-		}
-		if int64(bytes) <= need || int64(len(p)) >= int64(bytes) {
-			b, _, err := recordbatch.First(p)
-			return b, err
-		}
-		need = int64(bytes)
+// batchAt returns the batch at file position pos, which must be within the buffer or at its end.
+func (r *batchReader) batchAt(pos int64) (recordbatch.Batch, error) {
+	p, err := r.bytesAt(pos, recordbatch.HeaderBytes)
+	if err != nil {
+		return nil, err
 	}
+	bytes, err := recordbatch.PeekSize(p)
+	if err != nil {
+		return nil, err
+	}
+	if p, err = r.bytesAt(pos, int64(bytes)); err != nil {
+		return nil, err
+	}
+	b, _, err := recordbatch.First(p)
+	return b, err
+}
+
+// bytesAt returns at least need bytes from a position on. It reads only those that the buffer lacks, and some more.
+func (r *batchReader) bytesAt(pos, need int64) ([]byte, error) {
+	if r.size-pos < need {
+		return nil, fmt.Errorf("%w: %d bytes of %d", ErrTornTail, r.size-pos, need)
+	}
+	kept := r.buf[pos-r.bufStart:]
+	if int64(len(kept)) >= need {
+		return kept, nil
+	}
+	n := min(max(need, batchChunkBytes), r.size-pos)
+	if int64(cap(r.buf)) < n {
+		r.buf = make([]byte, 0, n)
+	}
+	r.buf = append(r.buf[:0], kept...)
+	r.bufStart = pos
+	have := len(r.buf)
+	got, err := readAtLeast(r.src, r.buf[have:n], pos+int64(have), int(need)-have)
+	if isUnreadable(err) {
+		return nil, err
+	}
+	if err != nil {
+		return nil, readError{err}
+	}
+	r.buf = r.buf[:have+got]
+	return r.buf, nil
 }

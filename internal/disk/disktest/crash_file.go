@@ -235,6 +235,8 @@ func (f *crashFile) Fd() (uintptr, bool) { return 0, false }
 
 func (f *crashFile) Preload(int64, int64) {}
 
+func (f *crashFile) Origin() *disk.PageOrigin { return nil }
+
 func (f *crashFile) Close() error {
 	if f.closed.Swap(true) {
 		return pathError("close", f.name, os.ErrClosed)
