@@ -7,7 +7,7 @@
 bench: ## Go benchmarks of the hot path
 	$(GO) test -run '^$$' -bench . -benchmem ./broker/... ./internal/... ./metadata/... ./schema/... ./tiering/...
 
-bench-kafka: ## the README's comparison with a warm Apache Kafka; about 50 minutes; needs make tools, a C compiler, 20 GB of disk and 8 GB in /dev/shm; LOAD=Fetch,CatchUp chooses the loads
+bench-kafka: ## the README's comparison with a warm Apache Kafka; about 55 minutes; needs make tools, a C compiler, 20 GB of disk and 8 GB in /dev/shm; LOAD=Fetch,CatchUp chooses the loads
 	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) test -v ./integration/cost -run '^$$' -bench '^BenchmarkKafka$$' -benchtime 1x -timeout 90m $(TESTFLAGS) -kafka.load='$(LOAD)'
 
 bench-tier: ## the tier with a store as far away as S3, beside plain requests; LOAD=OneReader runs one load

@@ -15,9 +15,11 @@
 //
 // In a round, each side does one of the following loads, which LOAD names. These run by default:
 //
-//   - Fetch: One connection reads 2 GB from the page cache for at least a second, and asks for 1 MiB of each partition.
-//     They are one partition in batches of 1 MiB, and then 48 in batches of 16 KiB. Each is read on shared cores, and
-//     with one core for the client and another for the broker.
+//   - Fetch: One connection reads 2 GB from the page cache for at least a second. They are one partition in batches of
+//     1 MiB. It reads on shared cores, and then with one core for the client and another for the broker.
+//   - CatchUp: On those separate cores, one connection reads 1 GB that was written over 2 s ago to 48 partitions, in
+//     batches of 16 KiB. It asks for 1 MiB of each. It reads from the page cache, the same under TLS, and from the disk.
+//     Each turn has new records, and is repeated if the machine has evicted those that should be cached.
 //   - Compaction: A first pass covers 2 million records of 125 bytes, with 400,000 random keys, in segments of 32 MiB.
 //     A later pass follows the change of a tenth of the keys. The clock runs from a lowering of
 //     min.cleanable.dirty.ratio until the dead records have left the files. Both sides sync what they rewrite.
@@ -49,7 +51,7 @@
 //     acknowledges a write.
 //   - Produce: One connection writes batches of 1 MiB for 4 s. The partition retains 4 GiB, in
 //     segments of 512 MiB.
-//   - CatchUp: One connection reads the one partition of Fetch after it was dropped from the page cache.
+//   - DiskRead: One connection reads the one partition of Fetch after it was dropped from the page cache.
 //     Its rate is given as a share of a plain read of the same files in the same turn.
 //   - Steady: The requests of Saturation are sent for 10 s on a fixed schedule, at half of Kafka's
 //     rate in Saturation.

@@ -30,12 +30,6 @@ const storedBytes = 2e9
 
 func storedInOnePartition() storedTopic { return storedTopic{"stored", 1, largeProducer("stored")} }
 
-// storedInManyPartitions has small batches, as a producer makes that divides its records among many partitions.
-func storedInManyPartitions() storedTopic {
-	const name, partitions = "stored-in-many", 48
-	return storedTopic{name, partitions, smallBatchProducer(name, partitions)}
-}
-
 func (c *comparison) ensureStored(b *testing.B, topic storedTopic) {
 	p := topic.producer
 	p.bytesMax = scaled(storedBytes)
@@ -50,11 +44,8 @@ func (c *comparison) ensureStored(b *testing.B, topic storedTopic) {
 }
 
 func (c *comparison) fetchCached(b *testing.B) {
-	c.fetchCachedOf(b, "fetch of 1 partition", storedInOnePartition())
-	c.fetchCachedOf(b, "fetch of 48 partitions", storedInManyPartitions())
-}
-
-func (c *comparison) fetchCachedOf(b *testing.B, name string, topic storedTopic) {
+	const name = "fetch of 1 partition"
+	topic := storedInOnePartition()
 	c.ensureStored(b, topic)
 	w := workload{
 		name:         name + ", shared cores",
@@ -66,27 +57,35 @@ func (c *comparison) fetchCachedOf(b *testing.B, name string, topic storedTopic)
 		run:          func(t *turn) error { return t.fetchRepeatedly(b, topic, nil) },
 		units:        []string{unitRate, unitCPU},
 	}
-	c.warnOfDiskReads(c.compare(b, w))
+	defer c.warnOfEvictions(b)()
+	c.compare(b, w)
 
 	defer c.separateCores(b)()
 	w.name = name + ", a core each"
 	w.warm = true
-	c.warnOfDiskReads(c.compare(b, w))
+	c.compare(b, w)
 }
 
-func (c *comparison) warnOfDiskReads(results map[*side]figures) {
-	for s, f := range results {
-		if most := slices.Max(f[unitDisk]); most > 1 {
-			c.warn("%s read %.0f %% of a round from the disk instead of the page cache.", s.name, most)
+// warnOfEvictions watches the warm-up too, because Strandline verifies the records that have once come from the disk.
+func (c *comparison) warnOfEvictions(b *testing.B) (end func()) {
+	before := map[*side]int64{}
+	for _, s := range c.sides() {
+		before[s] = bytesFromDisk(b, s.nodes[0].Pid())
+	}
+	return func() {
+		for _, s := range c.sides() {
+			if bytes := bytesFromDisk(b, s.nodes[0].Pid()) - before[s]; bytes > int64(scaled(storedBytes))/100 {
+				c.warn("The machine has evicted logs: %s read %d MB from the disk.", s.name, bytes/1e6)
+			}
 		}
 	}
 }
 
-func (c *comparison) catchUp(b *testing.B) {
+func (c *comparison) readFromDisk(b *testing.B) {
 	topic := storedInOnePartition()
 	c.ensureStored(b, topic)
 	results := c.compare(b, workload{
-		name:      "catch up from the disk",
+		name:      "fetch of 1 partition from the disk",
 		topic:     topic.name,
 		step:      time.Second,
 		round:     time.Second,

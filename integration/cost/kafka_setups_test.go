@@ -26,6 +26,8 @@ type setup struct {
 	tierInMemory bool
 	// secured has applications and nodes use SASL_SSL and ACLs. Only the benchmark's own administration is plaintext.
 	secured bool
+	// offersTLS gives a lone broker a second listener, with TLS and without a login.
+	offersTLS bool
 	// syncTime, unless 0, is how long each sync takes. Such a sync writes nothing.
 	syncTime time.Duration
 	// manyPartitions is for loads that delete nothing. Kafka would pay for each check of their retention.
@@ -39,6 +41,7 @@ const cloudSync, localSync = 2 * time.Millisecond, 200 * time.Microsecond
 
 var (
 	loneSetup       = &setup{name: "Lone", brokers: 1}
+	tlsSetup        = &setup{name: "TLS", brokers: 1, offersTLS: true, manyPartitions: true}
 	tieredSetup     = &setup{name: "Tiered", brokers: 1, tiered: true}
 	memoryTierSetup = &setup{name: "MemoryTier", brokers: 1, tiered: true, tierInMemory: true}
 	securedSetup    = &setup{name: "Secured", brokers: 3, secured: true, manyPartitions: true}
@@ -49,8 +52,8 @@ var (
 	trioSetup       = &setup{name: "Trio", brokers: 3}
 
 	setups = []*setup{
-		loneSetup, compactingSetup, pairSetup, restartingSetup, securedSetup, tieredSetup, memoryTierSetup, slowSyncSetup,
-		trioSetup,
+		loneSetup, tlsSetup, compactingSetup, pairSetup, restartingSetup, securedSetup, tieredSetup, memoryTierSetup,
+		slowSyncSetup, trioSetup,
 	}
 )
 
@@ -100,6 +103,9 @@ func (s *setup) startStrandline(b *testing.B) *side {
 	for i, n := range cluster.Nodes {
 		var listeners map[string]string
 		listeners, ours.login = s.listeners(b, ca, n.Addr, cluster.Site(int32(i+1)).Controller)
+		if s.offersTLS {
+			listeners = ours.offerTLS(b, ca, n.Addr, cluster.Site(int32(i+1)).Controller)
+		}
 		for key, value := range listeners {
 			n.Set(key, value)
 		}
@@ -122,6 +128,9 @@ func (s *setup) startKafka(b *testing.B) *side {
 	for _, n := range nodes {
 		var listeners map[string]string
 		listeners, kafka.login = s.listeners(b, ca, n.Addr, n.Controller)
+		if s.offersTLS {
+			listeners = kafka.offerTLS(b, ca, n.Addr, n.Controller)
+		}
 		n.Set(listeners)
 		n.Set(set)
 		n.RunThrough(s.wrapper(b)...)
@@ -192,6 +201,21 @@ func (s *setup) listeners(b *testing.B, ca *kit.CA, addr, controller string) (ma
 		kgo.DialTLSConfig(ca.Client()),
 		kgo.SASL(plain.Auth{User: appUser, Pass: "app-secret"}.AsMechanism()),
 	}
+}
+
+// offerTLS returns the settings of a node with a plaintext and a TLS listener.
+func (s *side) offerTLS(b *testing.B, ca *kit.CA, addr, controller string) map[string]string {
+	s.tlsAddr = kit.FreeAddr(b)
+	s.tlsConfig = ca.Client()
+	advertised := "PLAINTEXT://" + addr + ",SSL://" + s.tlsAddr
+	set := map[string]string{
+		"listeners":                      advertised + ",CONTROLLER://" + controller,
+		"advertised.listeners":           advertised,
+		"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT",
+		"ssl.cipher.suites":              "TLS_AES_128_GCM_SHA256", // Kafka would choose a slower one
+	}
+	maps.Copy(set, ca.Stores(ca.Issue("node", "127.0.0.1", "localhost")))
+	return set
 }
 
 // wrapper returns the command through which a broker runs, if any.

@@ -1,6 +1,7 @@
 package cost
 
 import (
+	"crypto/tls"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -23,6 +24,9 @@ type side struct {
 	topics map[string]bool
 	// login has the options with which an application connects.
 	login []kgo.Opt
+	// tlsAddr and tlsConfig reach the listener of setup.offersTLS.
+	tlsAddr   string
+	tlsConfig *tls.Config
 }
 
 type node struct {
@@ -84,14 +88,19 @@ func (s *side) ensureTopic(b *testing.B, topic string, partitions int32, configs
 	return true
 }
 
-func (s *side) deleteTopics(b *testing.B) {
+func (s *side) deleteTopics(b *testing.B) { s.deleteTopicsExcept(b, "") }
+
+func (s *side) deleteTopicsExcept(b *testing.B, kept string) {
 	admin := s.admin(b)
 	defer admin.Close()
 	for topic := range s.topics {
+		if topic == kept {
+			continue
+		}
 		_, err := admin.DeleteTopic(b.Context(), topic)
 		require.NoError(b, err)
+		delete(s.topics, topic)
 	}
-	clear(s.topics)
 }
 
 // leaders returns the address of each partition's leader. It waits until all brokers agree on

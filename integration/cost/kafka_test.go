@@ -20,7 +20,7 @@ import (
 var kafkaLoads = flag.String("kafka.load", "", "the loads of BenchmarkKafka, separated by commas")
 
 // defaultLoads give the table in docs/performance.md, and must take under an hour.
-const defaultLoads = "Fetch,Gzip,Compaction,Upload,MemoryUpload,Replay,Production,LightProduction," +
+const defaultLoads = "Fetch,CatchUp,Gzip,Compaction,Upload,MemoryUpload,Replay,Production,LightProduction," +
 	"Commit,UnsyncedCommit,FastDiskCommit,Copy,Start"
 
 // advisedJava is the release of Java that the manual of kit.KafkaVersion recommends.
@@ -40,7 +40,8 @@ type part struct {
 var parts = []part{
 	{"Produce", loneSetup, (*comparison).produce},
 	{"Fetch", loneSetup, (*comparison).fetchCached},
-	{"CatchUp", loneSetup, (*comparison).catchUp},
+	{"DiskRead", loneSetup, (*comparison).readFromDisk},
+	{"CatchUp", tlsSetup, (*comparison).catchUp},
 	{"Gzip", loneSetup, (*comparison).gzip},
 	{"Compaction", compactingSetup, (*comparison).compaction},
 	{"Upload", tieredSetup, (*comparison).uploadToDisk},

@@ -110,6 +110,10 @@ func dialRaw(addr string, lasting time.Duration) (*rawConn, error) {
 	if err != nil {
 		return nil, err
 	}
+	return newRawConn(conn, lasting)
+}
+
+func newRawConn(conn net.Conn, lasting time.Duration) (*rawConn, error) {
 	_ = conn.SetDeadline(time.Now().Add(lasting + kit.ClusterTimeout))
 	c := &rawConn{Conn: conn, reader: bufio.NewReader(conn)}
 	if _, err := c.call(&kmsg.ApiVersionsRequest{}); err != nil {
