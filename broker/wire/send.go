@@ -174,11 +174,15 @@ func (g *gatherer) extend(n int64) ([]byte, error) {
 }
 
 func (g *gatherer) addBytes(data []byte) error {
-	if len(data) >= copyBufferBytes { // they fill a write by themselves
+	// Bytes that fill a write by themselves need no copy. A larger write would hide a slow client's progress.
+	for len(data) >= copyBufferBytes {
 		if err := g.flush(); err != nil {
 			return err
 		}
-		return g.sender.write(data)
+		if err := g.sender.write(data[:copyBufferBytes]); err != nil {
+			return err
+		}
+		data = data[copyBufferBytes:]
 	}
 	for len(data) > 0 {
 		room, err := g.extend(int64(len(data)))
