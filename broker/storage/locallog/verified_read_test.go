@@ -140,7 +140,10 @@ func TestVerifiedReadOfLargeBatchesReadsEachByteOnce(t *testing.T) {
 			appendBatch(t, l, records)
 		}
 		now = now.Add(time.Hour)
-		s, err := l.ReadWith(0, ReadOptions{Bound: l.EndOffset(), MaxBytes: 1 << 30, Verify: true, SenderCopies: senderCopies})
+		s, err := l.ReadWith(
+			0,
+			ReadOptions{Bound: l.EndOffset(), MaxBytes: 1 << 30, Verify: true, SenderCopies: senderCopies},
+		)
 		require.NoError(t, err)
 		if senderCopies {
 			require.NoError(t, s.Regions[0].Verifier.Verify(s.Regions[0]))
