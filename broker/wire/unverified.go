@@ -30,7 +30,7 @@ type Withdrawal struct {
 	Code   int16
 }
 
-// unverifiedRecords marks the first region of a partition whose records are verified just before its error code is sent.
+// unverifiedRecords marks the first region of a partition that is verified just before its error code is sent.
 type unverifiedRecords struct {
 	regions    int
 	withdrawal Withdrawal

@@ -18,7 +18,7 @@
 //   - Fetch: One connection reads 2 GB from the page cache for at least a second. They are one partition in batches of
 //     1 MiB. It reads on shared cores, and then with one core for the client and another for the broker.
 //   - CatchUp: On those separate cores, one connection reads 1 GB that was written over 2 s ago to 48 partitions, in
-//     batches of 16 KiB. It asks for 1 MiB of each. It reads from the page cache, the same under TLS, and from the disk.
+//     batches of 16 KiB. It asks for 1 MiB of each. It reads from the page cache, also under TLS, and from the disk.
 //     Each turn has new records, and is repeated if the machine has evicted those that should be cached.
 //   - Compaction: A first pass covers 2 million records of 125 bytes, with 400,000 random keys, in segments of 32 MiB.
 //     A later pass follows the change of a tenth of the keys. The clock runs from a lowering of

@@ -16,8 +16,8 @@ var backgroundLoads struct {
 }
 
 // LoadInBackground runs a function that fills the page cache, after those that came before it. It never waits. It
-// returns false and drops the load if too many are queued. A disk that hangs can delay all loads, so nobody may wait for
-// one, and a load must hold no file before it runs.
+// returns false and drops the load if too many are queued. A disk that hangs can delay all loads, so nobody may wait
+// for one, and a load must hold no file before it runs.
 func LoadInBackground(load func()) bool {
 	b := &backgroundLoads
 	b.Lock()

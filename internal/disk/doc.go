@@ -6,7 +6,8 @@
 // files that responses are made of; OS, the real implementation; Ballast, a wrapper that reserves space to
 // release when the disk is full; Watchdog, a wrapper that notices calls that hang and syncs that are slow;
 // ReadAhead, which fills the page cache for sequential readers; PageOrigin, which proves that cached pages did not come
-// from the disk; MemoryPool, which tells that Regions are scarce; Mutex and RWMutex, for locks that are held over a call to the disk.
+// from the disk; MemoryPool, which tells that Regions are scarce; Mutex and RWMutex, for locks that are held
+// over a call to the disk.
 //
 // May not touch: logs, segments or metadata.
 //

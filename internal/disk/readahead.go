@@ -62,8 +62,8 @@ func (r *sequentialReader) windowRunsLow() bool {
 // also loads the following bytes in the background. It leaves a very large range to the kernel, so that
 // the caller can send one part while the disk reads the next.
 //
-// cached is true if it has seen all those bytes in the page cache, so that the caller need not ask again. waited is true
-// if it had to load some of them.
+// cached is true if it has seen all those bytes in the page cache, so that the caller need not ask again. waited is
+// true if it had to load some of them.
 func (a *ReadAhead) Load(h *Handle, from, to int64) (cached, waited bool) {
 	if to <= from || to-from > readAheadBytesMax {
 		return false, false
