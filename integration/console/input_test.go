@@ -40,7 +40,7 @@ func TestFormsKeepTheirInputAndNameTheirFields(t *testing.T) {
 		"topic/alter?name=T&value.retention.ms=-5":                  {"INVALID_CONFIG", `value="-5"`},
 		"topic/alter?name=T&value.retention.ms=unlimited":           {"retention.ms=-1"},
 		"topic/alter?name=T&value.segment.bytes=2,000,000":          {"segment.bytes=2000000"},
-		"topic/alter?name=T&partitions=0":                           {"Partitions 0: want a number from 2"},
+		"topic/alter?name=T&partitions=0":                           {"Partitions 0: want a number from 1"},
 		"topics/create?configs=oops":                                {"under Other configs", ">oops</textarea>"},
 		"topics/create?retention.ms=-1&configs=retention.ms%3D1000": {"contradicts Retention"},
 		"group?name=T": {"479 beyond the end", `id="beyond"`},
