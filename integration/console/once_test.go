@@ -117,6 +117,31 @@ func TestADoubleClickActsOnceOnAFormThatFollowsAnOutcome(t *testing.T) {
 	})
 }
 
+// earlyApplier clicks Apply as soon as a review shows, and notes whether that sent the form.
+const earlyApplier = `addEventListener('DOMContentLoaded', () => {
+	const form = document.querySelector('[name=once]')?.form;
+	form?.querySelector('.actions button')?.click();
+	sessionStorage.appliedEarly ??= form?.ariaBusy === 'true';
+})`
+
+func TestADoubleClickDoesNotSkipAReview(t *testing.T) {
+	t.Parallel()
+	c, topic := plain(t), unique(t, "reviewed")
+	c.CreateTopic(topic, 1, 3)
+	b := browse(t, c.Node(1))
+	b.Open("/console/topic/configs?name=" + topic)
+	b.Reloading("[name=partitions]")
+	_, err := chromedp.Call(b.ctx, page.AddScriptToEvaluateOnNewDocument,
+		page.AddScriptToEvaluateOnNewDocumentParams{Source: earlyApplier})
+	require.NoError(t, err)
+	b.Fill("[name=partitions]", "2")
+	b.Follow("button", "Review changes")
+	b.Await(`sessionStorage.appliedEarly !== undefined`)
+	require.Equal(t, "false", eval[string](b, `sessionStorage.appliedEarly`))
+	b.Follow("button", "Apply")
+	b.See(".notice.ok", "Altered topic")
+}
+
 func TestAFilterOutlastsABrokerThatIsDown(t *testing.T) {
 	t.Parallel()
 	c, topic := plain(t), unique(t, "unfiltered")

@@ -74,17 +74,19 @@
 
   // An outcome can show its form again, as a new one with the button in the same place. The second click of a double
   // click would send it. So the forms of an outcome rest until a field is edited, or no double click can be under way.
+  // So does a form with data-review, whose button can lie under the one that asked for the review.
   const restMs = 1000; // above the slowest double click that Windows allows, and twice its default
-  let resting = 'outcome' in document.documentElement.dataset;
+  let rested = false;
+  const rests = form => !rested && ('outcome' in document.documentElement.dataset || 'review' in form.dataset);
   function endRest() {
-    resting = false;
+    rested = true;
     updateButtons();
   }
 
   function updateButtons() {
     for (const form of forms().filter(form => form.elements.once)) {
       const name = form.querySelector('[data-confirm]'), unconfirmed = name !== null && name.value !== name.dataset.confirm;
-      for (const button of form.querySelectorAll('button:not([type=button])')) button.disabled = resting || unconfirmed;
+      for (const button of form.querySelectorAll('button:not([type=button])')) button.disabled = rests(form) || unconfirmed;
     }
   }
 
@@ -96,7 +98,7 @@
     if (invalid || acts) event.preventDefault();
     if (invalid) return invalid.reportValidity();
     remember();
-    if (acts && !form.ariaBusy && !resting) act(form);
+    if (acts && !form.ariaBusy && !rests(form)) act(form);
   });
   document.addEventListener('change', remember);
   document.addEventListener('input', ({target}) => {
@@ -107,6 +109,6 @@
   document.addEventListener('DOMContentLoaded', () => {
     updateButtons();
     recall();
-    if (resting) setTimeout(endRest, restMs);
+    if (forms().some(rests)) setTimeout(endRest, restMs);
   });
 })();
