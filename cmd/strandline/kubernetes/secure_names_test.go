@@ -73,6 +73,9 @@ func TestApplicationsGetOnlyCertificates(t *testing.T) {
 	careless["ca.pem"] = append([]byte("\ufeffpassword\n"), ca["authority.pem"]...)
 	require.Equal(t, string(ca["ca.pem"]), w.authorities(s.after(write{"s-security", careless})))
 
+	w.hasTrustStore, s.published = true, "the former copy"
+	require.Equal(t, s.published, w.authorities(s), "running applications keep their CA")
+
 	w.Mode = open
 	require.Empty(t, w.authorities(s))
 }
