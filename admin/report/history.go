@@ -31,6 +31,8 @@ type History struct {
 	// OldestOrLater says that OldestMs is only a bound. Its object was trimmed or compacted, or has batches whose records
 	// are far out of order.
 	OldestOrLater bool `json:"oldestOrLater,omitempty"`
+	// OldestAtLatestMs is then the other bound, if one is known.
+	OldestAtLatestMs int64 `json:"oldestAtLatestMs,omitempty"`
 	// OnDisksSinceMs is the time after which the leaders' disks have every record.
 	OnDisksSinceMs int64 `json:"onDisksSinceMs,omitempty"`
 	// RemoteOnlyBytes is the size of the objects with records that the leaders' disks lack. It is nil without Describe

@@ -9,7 +9,7 @@ import (
 	"strandline/admin/group"
 )
 
-// DeletionWarnings names the groups that depend on a topic.
+// DeletionWarnings names the groups that depend on a topic, and says what an archive would lose.
 func DeletionWarnings(ctx context.Context, c *client.Flags, name string) (warnings []string) {
 	_ = c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error { // the deletion reports a failure
 		readers, gap := readersOf(ctx, conn, c.Timeout/8, name)
@@ -20,6 +20,10 @@ func DeletionWarnings(ctx context.Context, c *client.Flags, name string) (warnin
 		}
 		return nil
 	})
+	if traits, _ := FetchTraits(ctx, c, name); traits[name].OwnRetention { // Apache Kafka has no traits
+		warnings = append(warnings, "Topic "+name+" is an archive. Its mirror will copy it again, "+
+			"but without the records that the source has deleted.")
+	}
 	return warnings
 }
 

@@ -24,9 +24,10 @@ var ErrNoHistory = errors.New("the broker is no Strandline broker, or one before
 // History says how far back a topic goes. A time is null if there is no such record, and all is null if Unknown is set.
 type History struct {
 	OldestMs output.OptionalInt `json:"oldestMs"`
-	// OldestOrLater says that OldestMs is only a bound.
-	OldestOrLater  bool               `json:"oldestOrLater,omitempty"`
-	OnDisksSinceMs output.OptionalInt `json:"onDisksSinceMs"`
+	// OldestOrLater says that OldestMs is only a bound. OldestAtLatestMs is then the other one, if that is known.
+	OldestOrLater    bool               `json:"oldestOrLater,omitempty"`
+	OldestAtLatestMs int64              `json:"oldestAtLatestMs,omitempty"`
+	OnDisksSinceMs   output.OptionalInt `json:"onDisksSinceMs"`
 	// RemoteOnlyBytes is also null without Describe on the cluster.
 	RemoteOnlyBytes output.OptionalInt `json:"remoteOnlyBytes"`
 	// Unknown says why the history could not be read.
@@ -57,9 +58,10 @@ func (h Histories) Of(name string) History {
 		return History{Unknown: gapReason(h.answer.Progress)}
 	}
 	history := History{
-		OldestMs:       output.OptionalInt{N: found.OldestMs, OK: found.OldestMs != 0},
-		OldestOrLater:  found.OldestOrLater,
-		OnDisksSinceMs: output.OptionalInt{N: found.OnDisksSinceMs, OK: found.OnDisksSinceMs != 0},
+		OldestMs:         output.OptionalInt{N: found.OldestMs, OK: found.OldestMs != 0},
+		OldestOrLater:    found.OldestOrLater,
+		OldestAtLatestMs: found.OldestAtLatestMs,
+		OnDisksSinceMs:   output.OptionalInt{N: found.OnDisksSinceMs, OK: found.OnDisksSinceMs != 0},
 	}
 	if found.RemoteOnlyBytes != nil {
 		history.RemoteOnlyBytes = output.IntOf(*found.RemoteOnlyBytes)

@@ -46,6 +46,8 @@ func TestAnArchiveOutlastsAGapARecoveryAndItsPromotion(t *testing.T) {
 	source.run("topic trim orders --before 4 --execute")
 	archive.create(source, "")
 	archive.awaitValues("orders", "erased\nold\nnew\n")
+	_, warnings, _ := archive.Node(1).CLI("", "topic", "delete", "orders", "--dry-run")
+	require.Contains(t, warnings, "without the records that the source has deleted")
 	archive.run("topic trim orders --before 1 --execute")
 	archive.run("topic alter orders --config deletion.protection=true")
 	archive.refuses("topic trim orders --before 2 --execute", "deletion.protection")

@@ -102,8 +102,12 @@ func historyLines(h ops.History) string {
 	if h.OldestMs.OK {
 		oldest = ops.TimeText(h.OldestMs.N)
 	}
-	if h.OldestOrLater {
-		oldest += " or later; the oldest object is trimmed, compacted or out of order"
+	const doubt = "; the oldest object is trimmed, compacted or out of order"
+	switch {
+	case h.OldestAtLatestMs != 0:
+		oldest = "between " + oldest + " and " + ops.TimeText(h.OldestAtLatestMs) + doubt
+	case h.OldestOrLater:
+		oldest += " or later" + doubt
 	}
 	if h.OnDisksSinceMs.OK {
 		onDisks = ops.TimeText(h.OnDisksSinceMs.N)

@@ -97,6 +97,7 @@ type topicView struct {
 	Err        error
 	Tiered     bool
 	History    topic.History
+	Skipped    string // the gaps that a mirror has left
 	WritePath  string // "" if the configs cannot be read
 	Schemas    []schemas.TopicSchema
 	SchemasErr error
@@ -127,6 +128,7 @@ func servePartitions(w http.ResponseWriter, r *http.Request, h heading) {
 	a := readTrafficAndGroupsDuring(r, h.Name, func() { status, v.Err = topic.Status(r.Context(), c, h.Name) })
 	facts.Wait()
 	v.Holds = status.Holds
+	v.Skipped = status.Gaps.String()
 	err := v.Err
 	if client.IsAuthorizationError(err) { // the status response needs a right on the cluster too
 		_, err = c.FindTopic(r.Context(), h.Name)

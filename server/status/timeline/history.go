@@ -29,7 +29,10 @@ func (h *History) Add(more History) {
 func (h History) Report() report.History {
 	certain := earlier(h.OldestLocalMs, h.OldestRemoteOnlyMs)
 	out := report.History{OldestMs: earlier(certain, h.OldestBoundMs), RemoteOnlyBytes: &h.RemoteOnlyBytes}
-	out.OldestOrLater = out.OldestMs != certain
+	if out.OldestMs != certain {
+		out.OldestOrLater = true
+		out.OldestAtLatestMs = certain
+	}
 	if h.OldestLocalMs != 0 { // history that was just loaded is on the disks, though newer records have left them
 		out.OnDisksSinceMs = max(h.OldestLocalMs, h.NewestRemoteOnlyMs)
 	}

@@ -376,3 +376,9 @@ func TestALateRequestReadsNothing(t *testing.T) {
 		require.Zero(t, l.diskReads)
 	}
 }
+
+func TestADoubtfulOldestRecordHasBothBounds(t *testing.T) {
+	got := History{OldestBoundMs: ago(250), OldestRemoteOnlyMs: ago(200), OldestLocalMs: ago(1)}.Report()
+	require.True(t, got.OldestOrLater)
+	require.Equal(t, []int64{ago(250), ago(200)}, []int64{got.OldestMs, got.OldestAtLatestMs})
+}
