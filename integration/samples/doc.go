@@ -25,6 +25,7 @@
 //   - Level 8 adds a recovery window that was set at run time, balancing by load, and offsets
 //     that a mirror has skipped.
 //   - Level 9 adds compressed objects, beside plain ones and as rewrites.
+//   - Level 10 adds an archive with a gap, and objects with a bound on their oldest record.
 //
 // From level 5 on, a lone broker also attaches to the sample's bucket, and follows its cluster.
 //

@@ -55,6 +55,7 @@ var features = []feature{
 	{8, writeBalancing, checkBalancing, nil},
 	{8, writeMirrorLoss, checkMirrorLoss, nil},
 	{9, writeCompressed, checkCompressed, nil},
+	{10, writeArchive, checkArchive, nil},
 }
 
 // writeReplicas fills a local, a tiered and a compacted topic in two leader epochs, and adds groups.
@@ -441,8 +442,13 @@ func checkBalancing(c *sampleCluster) {
 	require.Regexp(c.t, `auto\.rebalance\.by\W+load`, c.run("cluster", "config", "list", "auto.rebalance.by"))
 }
 
-// writeMirrorLoss has the source delete 77 records while the mirror cannot reach it.
 func writeMirrorLoss(c *sampleCluster) {
+	c.overtakeMirror("skipped", "retention.ms=-1")
+	checkMirrorLoss(c)
+}
+
+// overtakeMirror gives the source a topic, and has it delete 77 records while the mirror cannot reach it.
+func (c *sampleCluster) overtakeMirror(topic, retention string) {
 	onSource := func(input string, args ...string) {
 		_, stderr, code := c.source.CLI(input, args...)
 		require.Zero(c.t, code, stderr)
@@ -453,20 +459,19 @@ func writeMirrorLoss(c *sampleCluster) {
 	}
 	awaitEnd := func(offset int64) {
 		c.await("the records are copied", func() bool {
-			ends, err := c.admin.ListEndOffsets(c.t.Context(), "skipped")
-			return err == nil && ends["skipped"][0].Offset == offset
+			ends, err := c.admin.ListEndOffsets(c.t.Context(), topic)
+			return err == nil && ends[topic][0].Offset == offset
 		})
 	}
-	onSource("", "topic", "create", "skipped", "--partitions", "1", "--config", "retention.ms=-1")
-	onSource("copied\n", "produce", "skipped")
+	onSource("", "topic", "create", topic, "--partitions", "1", "--config", retention)
+	onSource("copied\n", "produce", topic)
 	awaitEnd(1)
 	moveSource("127.0.0.1:0")
-	onSource(strings.Repeat("lost\n", 77), "produce", "skipped")
-	onSource("copied\n", "produce", "skipped")
-	onSource("", "topic", "trim", "skipped", "--before", "78", "--execute")
+	onSource(strings.Repeat("lost\n", 77), "produce", topic)
+	onSource("copied\n", "produce", topic)
+	onSource("", "topic", "trim", topic, "--before", "78", "--execute")
 	moveSource(c.ports.mirrorSource())
 	awaitEnd(79)
-	checkMirrorLoss(c)
 }
 
 func checkMirrorLoss(c *sampleCluster) {
@@ -495,4 +500,21 @@ func checkCompressed(c *sampleCluster) {
 	c.await("the status shows a saving", func() bool {
 		return strings.Contains(c.run("tier", "status", "compressed"), "uncompressed")
 	})
+}
+
+// writeArchive leaves a mirror topic with a record that its source has deleted, and a gap behind that.
+func writeArchive(c *sampleCluster) {
+	c.run("cluster", "config", "set", "log.retention.ms=100y")
+	c.run("mirror", "alter", "old", "--own-retention")
+	c.overtakeMirror("archived", "retention.ms=99y")
+}
+
+// checkArchive requires that a failover keeps the records, the gap and the retention.
+func checkArchive(c *sampleCluster) {
+	require.Contains(c.t, c.run("topic", "describe", "archived", "-o", "json"), "mirror.own.retention")
+	c.run("mirror", "failover", "old", "--topic", "archived", "--execute")
+	require.Equal(c.t, "copied\ncopied\n", c.run("consume", "archived", "--exit-at-end"))
+	described := c.run("topic", "describe", "archived")
+	require.Contains(c.t, described, "1 to 77 of partition 0")
+	require.Regexp(c.t, `retention.ms +3153600000000 `, described)
 }
