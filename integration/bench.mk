@@ -28,7 +28,7 @@ bench-partitions: ## CPU seconds of a failover, a start and a drain with 5,000 a
 bench-age: ## CPU, memory and store requests of the tier's operations after 3,000 and 30,000 hourly uploads; HOURS=300 is quicker
 	$(STATIC) $(GO) test -v ./integration/age -run '^$$' -bench '^BenchmarkAge$$' -benchtime 1x -timeout 30m $(TESTFLAGS) $(if $(HOURS),-hours $(HOURS))
 
-bench-mirror: ## a mirror of 2 GB from Kafka (LOAD=Copy), and 10,000 idle mirror partitions (LOAD=Idle)
+bench-mirror: ## an archive and MirrorMaker 2 copy 2 GB from Kafka (LOAD=Copy), and 10,000 idle mirror partitions (LOAD=Idle)
 	$(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkMirror$$/$(LOAD)' -benchtime 1x -timeout 20m $(TESTFLAGS)
 
 bench-bucket: ## a bucket topic beside an ordinary one, in three zones with a distant store, also with real clients; twelve minutes; LOAD=Defaults runs only untuned producers with zstd

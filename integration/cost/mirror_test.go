@@ -2,7 +2,12 @@ package cost
 
 import (
 	"flag"
+	"fmt"
 	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -28,9 +33,10 @@ func BenchmarkMirror(b *testing.B) {
 	b.Run("Idle", idleMirror)
 }
 
-// copyFromKafka copies one topic of random records from Apache Kafka. Measuring begins when
-// the first record arrives. CPU time is that of the target.
+// copyFromKafka copies one topic of random records from Apache Kafka into a tiered broker: as an archive, and with
+// MirrorMaker 2 and its defaults.
 func copyFromKafka(b *testing.B) {
+	mirrorMaker := kit.MirrorMaker(b)
 	kafka := kit.NewKafka(b, b.TempDir(), "1G", nil)
 	kafka.Start()
 	client := connectTo(b, kafka.Addr)
@@ -45,18 +51,62 @@ func copyFromKafka(b *testing.B) {
 	}
 	require.NoError(b, produced.Err())
 
-	target := kit.Start(b, nil)
+	b.Run("Archive", func(b *testing.B) {
+		target := startArchive(b)
+		_, stderr, code := target.CLI("", "mirror", "create", "old", "--source", kafka.Addr, "--own-retention")
+		require.Zero(b, code, stderr)
+		measureCopy(b, target, records)
+	})
+	b.Run("MirrorMaker", func(b *testing.B) {
+		target := startArchive(b)
+		properties := filepath.Join(b.TempDir(), "mirror-maker.properties")
+		require.NoError(b, os.WriteFile(properties, fmt.Appendf(nil, mirrorMakerProperties, kafka.Addr, target.Addr), 0o600))
+		// The tests' flags make Java start quickly and run slowly. These are the flags of MirrorMaker's script.
+		arguments := mirrorMaker[slices.Index(mirrorMaker, "-cp"):]
+		java := exec.CommandContext(b.Context(), kit.Tool(b, "java"),
+			slices.Concat([]string{"-Xms256M", "-Xmx2G", "-XX:+UseG1GC"}, arguments, []string{properties})...)
+		require.NoError(b, kit.StartChild(java))
+		b.Cleanup(func() { _ = java.Wait() })
+		measureCopy(b, target, records, java.Process.Pid)
+	})
+}
+
+const mirrorMakerProperties = `clusters=kafka,strandline
+kafka.bootstrap.servers=%s
+strandline.bootstrap.servers=%s
+kafka->strandline.enabled=true
+topics=orders
+tasks.max=4
+replication.policy.class=org.apache.kafka.connect.mirror.IdentityReplicationPolicy
+sync.topic.acls.enabled=false
+replication.factor=1
+offset-syncs.topic.replication.factor=1
+checkpoints.topic.replication.factor=1
+heartbeats.topic.replication.factor=1
+offset.storage.replication.factor=1
+config.storage.replication.factor=1
+status.storage.replication.factor=1
+`
+
+func startArchive(b *testing.B) *kit.Server {
+	return kit.Start(b, map[string]string{"log.retention.hours": "8760", "remote.store.url": "file://" + b.TempDir()})
+}
+
+// measureCopy measures from the arrival of a quarter of the records, which warms Java, to that of the last one. The CPU
+// time is that of the target and the Java processes, without their compilers.
+func measureCopy(b *testing.B, target *kit.Server, records int64, java ...int) {
+	cpu := func() time.Duration {
+		return processCPU(b, target.Pid()) + processCPU(b, java...) - compilerCPU(b, java...)
+	}
 	observer := connectTo(b, target.Addr)
-	_, stderr, code := target.CLI("", "mirror", "create", "old", "--source", kafka.Addr)
-	require.Zero(b, code, stderr)
-	early := awaitRecords(b, observer, 1, "orders")
-	require.Less(b, early, records/2, "raise -mirror.mb")
-	began, cpuBefore := time.Now(), processCPU(b, target.Pid())
+	early := awaitRecords(b, observer, records/4, "orders")
+	require.Less(b, early, records*3/4, "raise -mirror.mb")
+	began, cpuBefore := time.Now(), cpu()
 	require.Equal(b, records, awaitRecords(b, observer, records, "orders"))
 	mb := float64(records-early) * mirrorRecordBytes / 1e6
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(mb/time.Since(began).Seconds(), "MB/s")
-	b.ReportMetric((processCPU(b, target.Pid())-cpuBefore).Seconds()/mb*1000, "CPU-s/GB")
+	b.ReportMetric((cpu()-cpuBefore).Seconds()/mb*1000, "CPU-s/GB")
 }
 
 // idleMirror reports the CPU use of a broker with idle mirror partitions, beside that of a broker with as many
