@@ -27,14 +27,14 @@ const procedurePassword = "SECRET"
 // listener without logins, through which the test prepares and inspects it.
 type procedure struct {
 	t                 *testing.T
-	dir               string
+	page, dir         string
 	ca                *kit.CA
 	kafka, strandline *side
 	secured           map[*side]string // the address of the listener with TLS and SCRAM
 }
 
 func startProcedure(t *testing.T) *procedure {
-	p := &procedure{t: t, dir: t.TempDir(), ca: kit.NewCA(t)}
+	p := &procedure{t: t, page: "migrate.md", dir: t.TempDir(), ca: kit.NewCA(t)}
 	settings := p.ca.Stores(p.ca.Issue("broker", "127.0.0.1"))
 	maps.Copy(settings, map[string]string{
 		"authorizer.class.name":                "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
@@ -96,7 +96,7 @@ func startProcedure(t *testing.T) *procedure {
 
 // codeLines returns the lines of code that begin with pattern, in one section of the page.
 func (p *procedure) codeLines(heading, pattern string) string {
-	page, err := os.ReadFile("../../docs/migrate.md")
+	page, err := os.ReadFile("../../docs/" + p.page)
 	require.NoError(p.t, err)
 	_, section, _ := strings.Cut(string(page), "\n## "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n## ")
@@ -118,10 +118,16 @@ func (p *procedure) adminLogin(s *side) string {
 // follow runs the commands of one section, and returns what they print.
 func (p *procedure) follow(heading string) string {
 	p.t.Helper()
-	shell := exec.Command("sh", "-ec", p.codeLines(heading, "strandline "))
+	return p.run(p.codeLines(heading, "strandline "))
+}
+
+// run runs a script in the folder of the files, and returns what it prints.
+func (p *procedure) run(script string) string {
+	p.t.Helper()
+	shell := exec.Command("sh", "-ec", script)
 	shell.Dir, shell.Env = p.dir, append(os.Environ(), "PATH="+p.dir)
 	out, err := shell.CombinedOutput()
-	require.NoError(p.t, err, "%s:\n%s", heading, out)
+	require.NoError(p.t, err, "%s:\n%s", script, out)
 	require.NotContains(p.t, string(out), procedurePassword)
 	return string(out)
 }

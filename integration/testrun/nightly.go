@@ -85,6 +85,7 @@ var nightlyTests = table{
 	"integration/migration": {
 		"TestMigrationProcedure", "TestMirrorOfKafkaWithZooKeeper", "TestAGrantKeepsKafkasAdministratorIn",
 		"TestRemediesForRecordsThatAMirrorCannotCopy", "TestMirrorMakerToStrandline", "TestMirrorWithABucketTopic",
+		"TestKeepingAYear",
 	},
 	"integration/mirror": {
 		// AWS's Java library checks the imitation of MSK, against which the gate runs commands and a mirror.
