@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"strandline/cmd/strandline/security"
 	"strandline/internal/keystore"
@@ -45,7 +46,7 @@ func (w wish) checkFolder(files security.Folder) error {
 }
 
 // checkTLSSecret refuses a TLS Secret with which the brokers could not form a cluster. It names all that is missing.
-func (w wish) checkTLSSecret(files security.Folder) error {
+func (w wish) checkTLSSecret(files security.Folder, now time.Time) error {
 	if len(files[tlsCertificates]) == 0 {
 		return fmt.Errorf("the Secret %s %w: `kubectl -n %s describe certificates` shows what cert-manager awaits",
 			w.nodesSecret(), errNotIssued, w.namespace)
@@ -55,14 +56,43 @@ func (w wish) checkTLSSecret(files security.Folder) error {
 		return fmt.Errorf("the Secret %s: %w", w.nodesSecret(), err)
 	}
 	faults := w.certificateFaults(pair.Leaf)
-	if !w.hasTrustStore && security.Certificates(files[tlsAuthority]) == "" {
+	switch authorities := security.Certificates(files[tlsAuthority]); {
+	case w.hasTrustStore: // the hook does not read that ConfigMap
+	case authorities == "":
 		faults = append(faults, "It has no "+tlsAuthority+". Put your CA's certificate into a ConfigMap under that key, "+
 			"and name the ConfigMap in security.caConfigMapName. Never use a public CA, because it would admit strangers")
+	default:
+		if err := verifyChain(pair, authorities, now); err != nil {
+			faults = append(faults, fmt.Sprintf("Its %s does not accept its certificate, so issue that again: %v", tlsAuthority, err))
+		}
 	}
 	if len(faults) == 0 {
 		return nil
 	}
 	return fmt.Errorf("the brokers cannot use the Secret %s.\n%s", w.nodesSecret(), strings.Join(faults, ".\n"))
+}
+
+// verifyChain checks a certificate's dates and signatures, as the other brokers will.
+func verifyChain(pair tls.Certificate, authorities string, now time.Time) error {
+	options := x509.VerifyOptions{
+		Roots:         x509.NewCertPool(),
+		Intermediates: x509.NewCertPool(),
+		CurrentTime:   now,
+		KeyUsages:     []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
+	}
+	options.Roots.AppendCertsFromPEM([]byte(authorities))
+	if now.Before(pair.Leaf.NotBefore) { // the issuer's clock may be ahead
+		options.CurrentTime = pair.Leaf.NotBefore
+	}
+	for _, encoded := range pair.Certificate[1:] {
+		intermediate, err := x509.ParseCertificate(encoded)
+		if err != nil {
+			return err
+		}
+		options.Intermediates.AddCert(intermediate)
+	}
+	_, err := pair.Leaf.Verify(options)
+	return err
 }
 
 func (w wish) certificateFaults(leaf *x509.Certificate) (faults []string) {

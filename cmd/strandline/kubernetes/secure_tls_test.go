@@ -23,6 +23,9 @@ func TestTLSSecretRule(t *testing.T) {
 			}
 		}
 	}
+	other, err := authority.New(authority.CertificateRequest{Name: "other", Now: installedAt, Lifetime: time.Hour})
+	require.NoError(t, err)
+	otherCA := func(_ *wish, s *state) { s.secrets["tls"].files["ca.crt"] = other.Certificate }
 	runs := func(keys keySource) step {
 		return func(_ *wish, s *state) { s.running, s.live, s.mounted = true, secured, keys }
 	}
@@ -58,6 +61,7 @@ func TestTLSSecretRule(t *testing.T) {
 		"no wildcard, grown":  {[]step{eachPod, grown}, "Add *.s.logs.svc to"},
 		"no domain":           {[]step{domain}, "Add *.example.com to"},
 		"no CA":               {[]step{noCA}, "security.caConfigMapName"},
+		"another CA":          {[]step{otherCA}, "ca.crt does not accept its certificate"},
 		"no CA, but a bundle": {[]step{noCA, bundle}, ""},
 		"named as a folder":   {[]step{asFolder}, "name it in security.tlsSecretName"},
 		"left out":            {[]step{runs(keySource{"tls", true}), leftOut}, "set security.tlsSecretName=tls"},
