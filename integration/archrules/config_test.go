@@ -73,6 +73,8 @@ var usedWhileParsing = map[string]string{
 	"mirror.stopped":   "image.Topic reads it",
 	"mirror.synced.ms": "image.Topic reads it",
 
+	"mirror.raised.limits": "config.MirrorSync reads it",
+
 	"mirror.iam.allowed.hosts": "config.MirrorIAM.AllowsHost reads it",
 	"mirror.iam.allowed.roles": "config.MirrorIAM.AllowsRole reads it",
 
