@@ -138,7 +138,9 @@ func ValidateDynamicBroker(l Layers, changed []string, allBrokers bool) error {
 }
 
 // isClusterOnlyKey reports whether a dynamic key cannot be set for a single broker.
-func isClusterOnlyKey(name string) bool { return isTopicPolicyKey(name) || name == RecoveryWindowKey }
+func isClusterOnlyKey(name string) bool {
+	return isTopicPolicyKey(name) || name == RecoveryWindowKey || name == JournalKey
+}
 
 // checkUpdateModes rejects keys that cannot be set at this level, with Kafka's messages.
 func checkUpdateModes(keys []Key, allBrokers bool) error {
