@@ -113,7 +113,7 @@ var effects = []struct {
 	},
 	{
 		does: "uses a double outside a test",
-		uses: `.*/(bundletest|disktest|expirytest|fieldtest|inventorytest|pacetest|tiertest|objstoretest|usagetest|faultstore)\.\w+`,
+		uses: `.*/(bundletest|disktest|expirytest|fieldtest|inventorytest|journaltest|pacetest|tiertest|objstoretest|usagetest|faultstore)\.\w+`,
 	},
 	{does: "uses the catalog's double", uses: `.*/catalogtest\.\w+`, only: []string{"tiering/archive/tiertest"}},
 	{

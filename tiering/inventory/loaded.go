@@ -30,6 +30,8 @@ type LoadedPartition struct {
 	Producer cluster.ProducerID
 	// Epochs is the history of leader epochs in the last object.
 	Epochs []leaderepoch.Entry
+	// lastCreatedMs is when the last object was created.
+	lastCreatedMs int64
 }
 
 func newLoadedPartition(tp cluster.TopicPartition, sizes manifest.Sizes) *LoadedPartition {
@@ -87,6 +89,7 @@ func (p *LoadedPartition) ReadObjects(
 		if err == nil {
 			p.Producer = HighestProducerID(x)
 			p.Epochs = x.Epochs()
+			p.lastCreatedMs = x.Footer().Created.UnixMilli()
 			break
 		}
 		if err := p.RecordAndIgnoreDamageError(err); err != nil {

@@ -53,6 +53,8 @@ type Plan struct {
 	// SnapshotMs is when the snapshot was written, and OffsetsMs the latest group offsets; 0: none.
 	SnapshotMs int64 `json:"snapshotMs"`
 	OffsetsMs  int64 `json:"offsetsMs"`
+	// JournalMs is the time up to which the journal returns the records of the topics that it covers; 0: none is used.
+	JournalMs int64 `json:"journalMs,omitempty"`
 	// Whole is set if this recovery restores all that remains of a lost cluster. LeavesUnrecovered is set if
 	// some state is left for a later `tier recover` without --topic.
 	Whole             bool        `json:"whole"`

@@ -206,6 +206,9 @@ func printRecoveryPlan(out io.Writer, p *recovery.Plan) error {
 		fmt.Fprintf(w, "group offsets: %s; %s\n",
 			timeAndAgeText("last changed", p.OffsetsMs), output.Pluralize(int64(p.Groups), "group"))
 	}
+	if p.JournalMs != 0 {
+		fmt.Fprintln(w, "journal:", timeAndAgeText("the records of covered topics return up to", p.JournalMs))
+	}
 	if len(p.Topics) > 0 {
 		fmt.Fprintln(w, "\ntopic\tpartition\taction\tlog start\tremote end\tobjects\tsize")
 	}
