@@ -14,6 +14,7 @@ import (
 	"container/heap"
 	"context"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -71,6 +72,16 @@ func (f *ChangeFeed) NewQueue() *Queue {
 	defer f.mu.Unlock()
 	f.queues = append(f.queues, q)
 	return q
+}
+
+// Close ends the queue's share of the changes, so that it needs no more visits.
+func (q *Queue) Close() {
+	f := q.feed
+	f.spreading.Lock()
+	defer f.spreading.Unlock()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.queues = slices.DeleteFunc(f.queues, func(other *Queue) bool { return other == q })
 }
 
 func (f *ChangeFeed) distributeChanges() {

@@ -1,0 +1,33 @@
+package image
+
+import (
+	"time"
+
+	"strandline/internal/cluster"
+	"strandline/metadata/command"
+	"strandline/metadata/config"
+	"strandline/metadata/request"
+)
+
+const journalStateKey = "state"
+
+// JournalInterval returns the interval that is set for the whole cluster, or else static. 0 means no journal.
+func (i *Image) JournalInterval(static time.Duration) time.Duration {
+	return config.JournalInterval(i.BrokerConfig(cluster.NoBroker), static)
+}
+
+// JournalState says what the brokers may do with the journal.
+func (i *Image) JournalState() request.JournalState {
+	return request.JournalState(i.configs[journalPseudoBroker][journalStateKey])
+}
+
+// JournalStateRecords returns the records that set JournalState. They raise the level first, because a recovery by
+// release 0.16 would ignore the journal.
+func (i *Image) JournalStateRecords(state request.JournalState) ([]command.Record, error) {
+	raise, err := i.NewestLevelRecords(config.JournalKey)
+	if err != nil {
+		return nil, err
+	}
+	change := command.ConfigChange{Key: journalStateKey, Value: string(state), Delete: state == request.JournalAbsent}
+	return append(raise, pseudoBrokerConfigRecords(journalPseudoBroker, []command.ConfigChange{change})...), nil
+}
