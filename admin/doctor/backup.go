@@ -57,6 +57,7 @@ func (e *examination) checkBackup() {
 	e.checkTopicBackups()
 	if len(brokers) > 0 { // a window needs a store, and only a broker's keys show that there is one
 		e.checkRecoveryWindow()
+		e.checkJournal()
 	}
 }
 

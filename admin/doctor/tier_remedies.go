@@ -17,6 +17,7 @@ const (
 	retriedRemedy    = "Mend what the error names, and the brokers try again by themselves. " + checkStoreRemedy
 	deletionRemedy   = "Mend what the error names, and the brokers try again by themselves. " +
 		"If the store refuses the deletion, allow it, and look for an object lock or a retention policy."
+	journalCostNote   = " With remote.journal.interval.ms, every record passes through a short-lived object."
 	failedReadRemedy  = "Mend what the error names. `strandline tier verify` then shows whether the objects are intact."
 	unreachableRemedy = "Check that the store runs, and that the brokers reach it through DNS, firewalls and proxies. " +
 		"They try again by themselves, and their disks fill meanwhile."
@@ -34,8 +35,11 @@ var tierRemedies = map[finding.Code]string{
 		"Check the topics' retention before `strandline tier resume`, after which retention deletes again.",
 	report.CodeStoresDiffer: "Give every broker the same remote.store.url and remote.store.endpoint. " +
 		"A folder must be one volume that all of them mount.",
-	codeTieringPaused:  retriedRemedy,
-	codePartitionFails: retriedRemedy,
+	report.CodeJournalBehind: "Mend what the reason names, and the journal catches up by itself. " +
+		"It needs room in the store, and a link that carries every record twice.",
+	report.CodeJournalDeletionFails: deletionRemedy,
+	codeTieringPaused:               retriedRemedy,
+	codePartitionFails:              retriedRemedy,
 	codeTransactionHolds: "`strandline txn list` names the producer: make it commit or abort. " +
 		"If `strandline txn find-hanging` lists the transaction, only `strandline txn abort` ends it.",
 	codeCompactionFails: retriedRemedy,
@@ -56,8 +60,8 @@ var tierRemedies = map[finding.Code]string{
 		"and accept the risk with `--ignore no-conditional-writes`.",
 	objstore.CodeNoChecksum: "Use an https:// endpoint with remote.store.checksum=auto, or set that key to none to accept the risk.",
 	objstore.CodeKeepsVersions: "Add a lifecycle rule that expires noncurrent versions and delete markers. " +
-		"The brokers cannot see such a rule, so if the bucket already has one, use `--ignore bucket-keeps-versions`.",
-	objstore.CodeSoftDelete:        "Switch soft delete off, or accept its cost with `--ignore bucket-has-soft-delete`.",
+		"The brokers cannot see such a rule, so if the bucket already has one, use `--ignore bucket-keeps-versions`." + journalCostNote,
+	objstore.CodeSoftDelete:        "Switch soft delete off, or accept its cost with `--ignore bucket-has-soft-delete`." + journalCostNote,
 	report.CodeDeletionFails:       deletionRemedy,
 	report.CodeBundleDeletionFails: deletionRemedy,
 	objstore.CodePartsRemain: "Allow the brokers to list and abort multipart uploads, " +

@@ -37,7 +37,9 @@ type Tier struct {
 	Cache      Cache           `json:"cache"`
 	Partitions []TierPartition `json:"partitions"`
 	Backup     *Backup         `json:"backup,omitempty"`
-	Deleting   []string        `json:"deleting"` // ids of deleted topics that still have objects
+	// Journal is set if remote.journal.interval.ms is, or the journal still has objects.
+	Journal  *Journal `json:"journal,omitempty"`
+	Deleting []string `json:"deleting"` // ids of deleted topics that still have objects
 	// Undoable lists the deleted topics that can still return, the last deleted first.
 	Undoable []UndoableTopic `json:"undoable,omitempty"`
 	// ReadBackBytes counts the bytes of records that consumers have got from the store, since each broker's start.
@@ -145,6 +147,8 @@ type TierPartition struct {
 	LastError            string         `json:"lastError"`
 	Upload
 	Unsaved
+	// Journaled says that the journal saves the partition's newest records, also those of open transactions.
+	Journaled bool `json:"journaled,omitempty"`
 
 	// RemotePlainBytes is the size that the batches in the store had in the log, which retention.bytes counts.
 	// RemoteBytes is what the store holds and bills: after compression, and with indexes.

@@ -59,6 +59,7 @@ func (n *Node) attachBrokerToStatusReporter(context.Context) error {
 		Mirrors:        n.mirrors,
 		Bundles:        n.bundles,
 		Zones:          &billing.ZoneMeter{Traffic: n.traffic, Direct: n.forwarder.StoreBypassBytesByCause},
+		Journal:        n.journal,
 		Flusher:        n.flushes,
 		ReadBackBytes:  n.metrics.RemoteFetchBytes,
 		CoordinatorsReady: func() (bool, []string) {

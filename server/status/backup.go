@@ -56,7 +56,7 @@ func heldRecords(rows []report.TierPartition) *report.HeldRecords {
 	var partitions int
 	for i := range rows {
 		row := &rows[i]
-		if row.OpenTransaction == nil || recordsFrom(row, row.OpenTransaction.StartOffset) == 0 {
+		if row.OpenTransaction == nil || row.Journaled || recordsFrom(row, row.OpenTransaction.StartOffset) == 0 {
 			continue
 		}
 		records += recordsFrom(row, row.OpenTransaction.StartOffset)

@@ -35,7 +35,7 @@ func (r *Reporter) StoredBytes() (bytes int64) {
 	return bytes
 }
 
-// addCost estimates the whole cluster's bill. It takes the first broker's prices, so
+// addCost estimates the whole cluster's bill, after addJournal. It takes the first broker's prices, so
 // that every node gives the same answer.
 func (r *Reporter) addCost(status *report.Tier, img *image.Image, answers map[cluster.BrokerID]report.Tier) {
 	readings := map[cluster.BrokerID]*billing.Reading{}
@@ -55,9 +55,14 @@ func (r *Reporter) addCost(status *report.Tier, img *image.Image, answers map[cl
 		}
 	}
 	status.Usage = nil
-	if prices != nil {
-		status.Cost = billing.NewEstimate(r.StoredBytes(), readings, prices)
+	if prices == nil {
+		return
 	}
+	stored := r.StoredBytes()
+	if status.Journal != nil {
+		stored += status.Journal.Bytes
+	}
+	status.Cost = billing.NewEstimate(stored, readings, prices)
 }
 
 func warnOfPriceMismatch(status *report.Tier, id, referenceBroker cluster.BrokerID) {

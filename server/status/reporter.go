@@ -40,6 +40,7 @@ import (
 	tiercompaction "strandline/tiering/compaction"
 	"strandline/tiering/compressor"
 	"strandline/tiering/flush"
+	"strandline/tiering/journal"
 	"strandline/tiering/location"
 	"strandline/tiering/objstore"
 	"strandline/tiering/rangecache"
@@ -123,6 +124,7 @@ type BrokerParts struct {
 	Follower                     *attach.Follower // nil without remote.attach.url
 	Archiver                     *archive.Archiver
 	Backup                       *backup.Writer
+	Journal                      *journal.Service
 	Flusher                      *flush.Flusher
 	Sweeper                      *sweep.Sweeper
 	Verifier                     *verify.Service

@@ -27,6 +27,7 @@ func (r *Reporter) localTierStatus(topic cluster.TopicID) report.Tier {
 	}
 	store := r.storeStatus()
 	status.Store = r.describeStore(store)
+	r.addLocalJournal(&status)
 	cache := r.Parts.Cache.Stats()
 	status.Cache = report.Cache{Bytes: cache.Bytes, LimitBytes: cache.LimitBytes}
 	status.ReadBackBytes = r.Parts.ReadBackBytes()
@@ -71,6 +72,7 @@ func (r *Reporter) localTierStatus(topic cluster.TopicID) report.Tier {
 		if e := r.Parts.Flusher.UnsavedRecords(&s); e.Records > 0 {
 			t.Unsaved = report.Unsaved{UnsavedRecords: e.Records, UnsavedSeconds: max(0, now.Sub(e.Since).Seconds())}
 		}
+		_, _, t.Journaled = r.Parts.Journal.Saved(&s)
 		var uploadError finding.Finding
 		if u, ok := uploads[s.Partition]; ok {
 			uploadError = r.updated(u.LastError)

@@ -504,6 +504,23 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'strandline_remote_journal_interval_seconds{job="strandline", instance="a"}', values: 10+0x199}
+      - {series: 'strandline_remote_journal_lag_seconds{job="strandline", instance="a"}', values: 14+0x60 120+0x59 3+0x79}
+      - {series: 'strandline_remote_journal_interval_seconds{job="strandline", instance="off"}', values: 0+0x199}
+      - {series: 'strandline_remote_journal_lag_seconds{job="strandline", instance="off"}', values: 0+0x199}
+    alert_rule_test:
+      - {alertname: StrandlineJournalBehind, eval_time: 63m, exp_alerts: []}
+      - alertname: StrandlineJournalBehind
+        eval_time: 120m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: strandline, instance: a}
+            exp_annotations:
+              summary: "The journal of a is 2m 0s behind, so a loss of all disks would take those records."
+              remedy: "Run `strandline tier status`, which says why. The journal needs room in the store, and a link that carries every record twice."
+      - {alertname: StrandlineJournalBehind, eval_time: 160m, exp_alerts: []}
+
+  - interval: 1m
+    input_series:
       - {series: 'strandline_remote_uncovered_topics{job="strandline", instance="a"}', values: 0+0x30 2+0x99 0+0x69}
     alert_rule_test:
       - {alertname: StrandlineTopicsNotBackedUp, eval_time: 80m, exp_alerts: []}

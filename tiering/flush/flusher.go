@@ -50,6 +50,9 @@ type Config struct {
 	// Due queues a partition whenever its replica, its topic or its catalog entry changes.
 	Due          *due.Queue
 	OffsetsTopic string
+	// Journaled returns the offset below which the store has a log thanks to the journal, and a time before which no
+	// later record arrived. It returns false for a log that the journal does not have.
+	Journaled func(*partition.Status) (end cluster.Offset, since time.Time, ok bool)
 	// StoreAhead returns an error if the store is ahead of the metadata, which only a recovery resolves.
 	StoreAhead func() error
 	// Damage returns an error if the partition has a missing or corrupt remote object.

@@ -25,7 +25,7 @@ const (
 type UnsavedRecords struct {
 	// Records counts offsets, so it includes markers and aborted records.
 	Records int64
-	// Since is when the local segment with the first unsaved record was begun.
+	// Since is when the local segment with the first unsaved record was begun, or the journal last had all records.
 	Since time.Time
 }
 
@@ -37,11 +37,28 @@ func uploadedEndOffset(s *partition.Status) cluster.Offset {
 // UnsavedRecords returns the records of a partition that would be lost if all disks were lost now. They reach to the log
 // end offset, because acks=1 acknowledges records above the high watermark.
 func (f *Flusher) UnsavedRecords(s *partition.Status) UnsavedRecords {
-	return f.unsavedBelow(s, s.LogEndOffset)
+	return f.lessJournaled(s, f.unsavedBelow(s, s.LogEndOffset), s.LogEndOffset)
 }
 
-// uploadableRecords returns the unsaved records below the last stable offset. Sealing and the alert go by these,
-// because no upload can save the others (I6).
+// lessJournaled takes what the journal has from the records below end that are in no segment object.
+func (f *Flusher) lessJournaled(s *partition.Status, e UnsavedRecords, end cluster.Offset) UnsavedRecords {
+	saved, since, ok := f.cfg.Journaled(s)
+	if !ok {
+		return e
+	}
+	e.Records = min(e.Records, int64(max(0, end-saved)))
+	if e.Records == 0 {
+		return UnsavedRecords{}
+	}
+	// The journal's time says nothing of records that wait for followers.
+	if since.After(e.Since) && (saved < s.HighWatermark || s.HighWatermark == s.LogEndOffset) {
+		e.Since = since
+	}
+	return e
+}
+
+// uploadableRecords returns the records below the last stable offset that are in no segment object. Sealing and the
+// alert go by these, because no upload can save the others (I6).
 func (f *Flusher) uploadableRecords(s *partition.Status) UnsavedRecords {
 	return f.unsavedBelow(s, s.LastStableOffset)
 }

@@ -65,9 +65,32 @@ func TestOnlyTheStatusCountsRecordsFromAnOpenTransactionOn(t *testing.T) {
 		LogEndOffset:     20,
 		Segments:         []locallog.SegmentInfo{{Base: 4, Next: 20, Created: time.Unix(1e9, 0)}},
 	}
+	f.cfg.Journaled = func(*partition.Status) (cluster.Offset, time.Time, bool) { return 0, time.Time{}, false }
 	require.EqualValues(t, 16, f.UnsavedRecords(s).Records)
 	require.Zero(t, f.uploadableRecords(s))
 	require.Zero(t, f.SealDeadline(s, config.Topic{Tiered: true, TierCopyMaxLag: time.Hour}))
+}
+
+func TestTheJournalSavesRecordsButDelaysNoSeal(t *testing.T) {
+	created := time.Unix(1e9, 0)
+	cut, saved := created.Add(time.Minute), cluster.Offset(12)
+	f := &Flusher{cfg: Config{
+		Image:     func() *image.Image { return imageWithTopic(t, cluster.TopicID{7}) },
+		Journaled: func(*partition.Status) (cluster.Offset, time.Time, bool) { return saved, cut, true },
+	}}
+	s := &partition.Status{
+		Partition:        cluster.TopicPartition{Topic: cluster.TopicID{7}},
+		LastStableOffset: 15,
+		HighWatermark:    15,
+		LogEndOffset:     15,
+		Segments:         []locallog.SegmentInfo{{Next: 15, Created: created}},
+	}
+	require.Equal(t, UnsavedRecords{3, cut}, f.UnsavedRecords(s))
+	saved = 15
+	require.Zero(t, f.UnsavedRecords(s))
+	require.Equal(t, UnsavedRecords{15, created}, f.uploadableRecords(s))
+	s.LogEndOffset = 16
+	require.Equal(t, UnsavedRecords{1, created}, f.UnsavedRecords(s), "it may have waited long for followers")
 }
 
 func imageWithTopic(t *testing.T, id cluster.TopicID) *image.Image {

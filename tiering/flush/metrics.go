@@ -27,7 +27,7 @@ func (f *Flusher) Collectors() []prometheus.Collector {
 			},
 		),
 		gauge("strandline_remote_unsaved_records",
-			"Decided records of the tiered partitions led here that are not in the store.", func() float64 {
+			"Decided records of the tiered partitions led here that are not in the store, as segments or in the journal.", func() float64 {
 				return float64(f.sumUnsaved().records)
 			}),
 		gauge("strandline_remote_unsaved_seconds",
@@ -72,12 +72,13 @@ func (f *Flusher) sumUnsaved() (sum unsavedTotals) {
 			continue
 		}
 		s := r.Status()
-		if e := f.uploadableRecords(&s); e.Records > 0 {
-			age := f.cfg.Now().Sub(e.Since)
-			sum.records, sum.oldest = sum.records+e.Records, max(sum.oldest, age)
-			if archive.UnboundedUploadLagReason(settings) == "" {
-				sum.overdue = max(sum.overdue, age-settings.TierCopyMaxLag)
-			}
+		e := f.uploadableRecords(&s)
+		if e.Records > 0 && archive.UnboundedUploadLagReason(settings) == "" {
+			sum.overdue = max(sum.overdue, f.cfg.Now().Sub(e.Since)-settings.TierCopyMaxLag)
+		}
+		if e := f.lessJournaled(&s, e, s.LastStableOffset); e.Records > 0 {
+			sum.records += e.Records
+			sum.oldest = max(sum.oldest, f.cfg.Now().Sub(e.Since))
 		}
 	}
 	return sum

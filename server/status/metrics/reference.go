@@ -24,6 +24,7 @@ import (
 	"strandline/tiering/bundlestore"
 	"strandline/tiering/compressor"
 	"strandline/tiering/flush"
+	"strandline/tiering/journal"
 	"strandline/tiering/objstore"
 	"strandline/tiering/rangecache"
 	"strandline/tiering/remotelog"
@@ -76,7 +77,7 @@ func describeMetrics() ([]metricDesc, error) {
 	r.MustRegister(new(queuecoord.Queues), Mirrors(MirrorInputs{}), Attachments(AttachmentInputs{}))
 	r.MustRegister(slices.Concat(
 		Replicas(nil, nil), FetchSessions(nil), TierThrottleCollectors(nil, nil), new(rangecache.Cache).Collectors(),
-		new(flush.Flusher).Collectors(),
+		new(flush.Flusher).Collectors(), new(journal.Service).Collectors(nil),
 		remotelog.New(remotelog.Config{}).Collectors(), new(archive.Archiver).Collectors(),
 		compressor.New(compressor.Config{}).Collectors(),
 		new(sweep.Sweeper).Collectors(),

@@ -1,0 +1,142 @@
+package journal
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/broker/partition"
+	"strandline/metadata/command"
+	"strandline/metadata/config"
+	"strandline/metadata/request"
+	"strandline/tiering/objstore"
+)
+
+func TestAnObjectStaysUntilSegmentsCoverAllItsPieces(t *testing.T) {
+	bubble(t, interval, func(t *testing.T, w *world) {
+		a, b := w.addTopic("a"), w.addTopic("b")
+		a.write(1, 10)
+		b.write(1, 10)
+		w.pass(interval)
+		a.upload()
+		w.pass(passPause)
+		gets := w.Calls(objstore.VerbGet)
+		w.pass(10 * passPause)
+		require.Len(t, w.objects(), 1)
+		require.Equal(t, gets, w.Calls(objstore.VerbGet), "it is not read again")
+		require.Equal(t, w.objects()[0].Bytes, w.service.Status().Bytes)
+
+		b.upload()
+		w.pass(passPause)
+		require.Empty(t, w.objects())
+		require.Zero(t, w.service.Status().Bytes)
+	})
+}
+
+func TestATrimmedPieceStaysForOneMorePass(t *testing.T) {
+	bubble(t, interval, func(t *testing.T, w *world) {
+		l := w.addTopic("t")
+		l.write(1, 10)
+		w.pass(interval)
+		l.change(func(s *partition.Status) { s.LogStartOffset, s.RemoteEndOffset = 1, 1 })
+		w.pass(passPause)
+		require.Len(t, w.objects(), 1)
+		w.pass(passPause)
+		require.Empty(t, w.objects())
+	})
+}
+
+func TestNoObjectOutlivesTheRecoveryWindow(t *testing.T) {
+	bubble(t, interval, func(t *testing.T, w *world) {
+		w.set(config.RecoveryWindowKey, "10800000")
+		w.addTopic("stuck").write(1, 10)
+		w.pass(3*time.Hour - passPause)
+		require.Len(t, w.objects(), 1)
+		w.pass(2 * passPause)
+		require.Empty(t, w.objects())
+	})
+}
+
+func TestAJournalThatIsSwitchedOffIsDeletedAndThenCostsNothing(t *testing.T) {
+	bubble(t, 0, func(t *testing.T, w *world) {
+		l := w.addTopic("t")
+		l.write(1, 10)
+		w.set(config.JournalKey, "10000")
+		w.pass(interval)
+		w.set(config.JournalKey, "0")
+		l.write(1, 10)
+		w.service.Close(t.Context())
+		w.start(0)
+		w.pass(10 * passPause)
+		require.Equal(t, []span{{0, 1, 1, -1}}, w.spans(l))
+
+		l.upload()
+		w.pass(3 * passPause)
+		require.Empty(t, w.objects())
+		require.Equal(t, request.JournalAbsent, w.state())
+		calls := w.AllCalls()
+		w.pass(time.Hour)
+		require.Equal(t, calls, w.AllCalls())
+	})
+}
+
+func TestAShortWindowErasesTheJournal(t *testing.T) {
+	bubble(t, interval, func(t *testing.T, w *world) {
+		l := w.addTopic("t")
+		l.write(1, 10)
+		w.pass(interval)
+		require.False(t, w.service.IsErasing())
+		w.SetOutage(true)
+		w.set(config.RecoveryWindowKey, "7199999")
+		require.True(t, w.service.IsErasing())
+		require.Error(t, w.service.Status().Undeleted)
+		require.Contains(t, w.service.Status().Unused, "under two hours")
+
+		w.SetOutage(false)
+		l.write(1, 10)
+		w.pass(passPause + 3*erasePause)
+		require.Empty(t, w.objects())
+		require.False(t, w.service.IsErasing())
+
+		w.set(config.RecoveryWindowKey, "7200000")
+		w.pass(time.Second)
+		require.Equal(t, []span{{0, 2, 1, -1}}, w.spans(l))
+	})
+}
+
+func TestTheJournalMakesRoomForSegments(t *testing.T) {
+	bubble(t, interval, func(t *testing.T, w *world) {
+		l := w.addTopic("t")
+		l.write(1, 10)
+		w.pass(interval)
+		w.full.Store(true)
+		l.write(1, 10)
+		w.pass(interval)
+		require.Empty(t, w.objects())
+		require.ErrorIs(t, w.service.Status().Late, errDropped)
+
+		w.full.Store(false)
+		w.pass(2*passPause + interval)
+		require.Equal(t, []span{{0, 2, 1, -1}}, w.spans(l))
+	})
+}
+
+func TestALostClustersObjectsStayUntilItsRecoveryHasEnded(t *testing.T) {
+	bubble(t, interval, func(t *testing.T, w *world) {
+		w.addTopic("t").write(1, 10)
+		w.service.Close(t.Context())
+		w.images.Apply(command.RecoveryMarked{Running: true})
+		w.generation.Add(1)
+		w.start(0)
+		w.set(config.RecoveryWindowKey, "0")
+		w.pass(2 * keepMax)
+		require.Len(t, w.objects(), 1)
+		require.False(t, w.service.IsErasing(), "a deletion does not wait for the recovery")
+
+		w.apply(command.RecoveryMarked{})
+		w.pass(2 * passPause)
+		require.Empty(t, w.objects())
+		require.Equal(t, request.JournalAbsent, w.state())
+	})
+}
