@@ -2,7 +2,7 @@
 
 ##@ Benchmarks
 
-.PHONY: bench bench-kafka bench-tier bench-uploads bench-growth bench-idle bench-partitions bench-age bench-mirror bench-bucket bench-table
+.PHONY: bench bench-kafka bench-tier bench-uploads bench-journal bench-growth bench-idle bench-partitions bench-age bench-mirror bench-bucket bench-table
 
 bench: ## Go benchmarks of the hot path
 	$(GO) test -run '^$$' -bench . -benchmem ./broker/... ./internal/... ./metadata/... ./schema/... ./tiering/...
@@ -15,6 +15,9 @@ bench-tier: ## the tier with a store as far away as S3, beside plain requests; L
 
 bench-uploads: ## the latency of writes beside uploads to MinIO over TLS, beside the previous release, also with GOMAXPROCS=2; a quarter of an hour; needs make tools; LOAD=Small or LOAD=Large runs one load
 	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkWritesBesideUploads$$/$(LOAD)' -benchtime 1x -timeout 30m $(TESTFLAGS)
+
+bench-journal: ## the latency of writes and the CPU time, without and with the journal in a distant store; four minutes; LOAD=5MB or LOAD=50MB runs one load
+	$(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkJournal$$/^$(LOAD)' -benchtime 1x -timeout 30m $(TESTFLAGS)
 
 bench-growth: ## adding and replacing brokers under a steady load, with segments of two sizes and a distant store; ten minutes; integration/cost/growth_test.go has flags for other sizes
 	$(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkGrowAndReplace$$' -benchtime 1x -timeout 90m $(TESTFLAGS)

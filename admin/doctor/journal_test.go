@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"strandline/admin/report"
 	"strandline/metadata/config"
 )
 
@@ -24,4 +25,10 @@ func TestTheJournalIsAdvisedForABucketBehindOneZone(t *testing.T) {
 	assert.False(t, advised([]string{"a"}, config.JournalKey+"=10000"))
 	assert.False(t, advised([]string{"a"}, "remote.store.url=file:///tier"))
 	assert.False(t, advised([]string{"a"}, config.RecoveryWindowKey+"=0"))
+}
+
+func TestAJournalWithoutEffectIsNamed(t *testing.T) {
+	f := sound(3)
+	f.Tier = &report.Tier{Store: report.Store{OK: true}, Journal: &report.Journal{IntervalMs: 1, Unused: "of the window"}}
+	assert.Contains(t, remedyOf(f, codeNoJournal), config.JournalKey+"=0")
 }

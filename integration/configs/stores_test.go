@@ -64,6 +64,13 @@ var bucketRows = map[string]func(t *testing.T, m *kit.MinIO){
 			return kit.HasJSONField(response, "tier", "degraded")
 		})
 	},
+	"remote.journal.interval.ms": func(t *testing.T, m *kit.MinIO) {
+		s := store(t, m, map[string]string{"remote.journal.interval.ms": "100", "remote.recovery.window.ms": "7200000"})
+		s.write(s.create(1, "remote.storage.enable=true"), 1, 100, time.Now())
+		s.saw(t, "a write of the journal", func(r *http.Request) bool {
+			return r.Method == http.MethodPut && strings.Contains(r.URL.Path, "/journal/")
+		})
+	},
 	"remote.store.region": func(t *testing.T, m *kit.MinIO) {
 		store(t, m, nil).saw(t, "the region in the signature", func(r *http.Request) bool {
 			return strings.Contains(r.Header.Get("Authorization"), "/us-east-1/s3/")

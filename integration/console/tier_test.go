@@ -46,9 +46,11 @@ func TestTierPageShowsBacklogLossAndBill(t *testing.T) {
 	b.Fill("[type=search]", markup)
 	b.See("#tier-topics .empty", markup)
 
-	cli(t, c, "cluster", "config", "set", "remote.recovery.window.ms=1h")
+	cli(t, c, "cluster", "config", "set", "remote.recovery.window.ms=1h", "remote.journal.interval.ms=10000")
 	cli(t, c, "topic", "delete", "large")
 	b.Open("/console/tier")
+	b.Reloading("#journal", "covers no topic", "under two hours")
+	b.See("#unjournaled tbody", "small")
 	b.Reloading("#undoable tbody", "large", "UTC", "strandline tier recover --topic large")
 	b.See("#tier .stats", "1 more can return")
 
