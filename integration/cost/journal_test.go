@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/admin/bench"
+	ops "strandline/admin/bench"
 	"strandline/integration/kit"
 	"strandline/integration/kit/distant"
 )
@@ -44,7 +44,7 @@ func BenchmarkJournal(b *testing.B) {
 				b.ReportMetric(lag, "lag-s")
 				<-done
 				require.Zero(b, code, stderr)
-				var result bench.Result
+				var result ops.Result
 				require.NoError(b, json.Unmarshal([]byte(out), &result))
 				b.ReportMetric(result.Write.Latency.P99, "p99-ms")
 			})

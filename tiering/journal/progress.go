@@ -21,7 +21,7 @@ type progress struct {
 	tip
 	// known is false while the store may have pieces that this broker has not looked for.
 	known bool
-	// since is the cut after which the first unsaved record arrived. It is zero if the last round saved all.
+	// since is a time before which no unsaved record arrived. It is zero if the last round saved all.
 	since time.Time
 }
 
@@ -61,12 +61,16 @@ func (g *ledger) update(tp cluster.TopicPartition, change func(*progress)) {
 
 // look notes whether a log has committed records that the store lacks, and reports that.
 func (g *ledger) look(l *log) (behind bool) {
-	behind = g.get(l.Partition).savedEnd(l) < l.HighWatermark
+	saved := g.get(l.Partition).savedEnd(l)
+	behind = saved < l.HighWatermark
 	g.update(l.Partition, func(p *progress) {
-		if behind {
-			p.since = cmp.Or(p.since, g.cut)
-		} else {
+		switch begun := l.segmentBegunAt(saved); {
+		case !behind:
 			p.known, p.since = true, time.Time{}
+		case p.since.IsZero():
+			p.since = g.cut
+		case begun.After(p.since): // segment objects have the older records by now
+			p.since = begun
 		}
 	})
 	return behind

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"strandline/broker/storage/locallog"
 	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
 	"strandline/metadata/config"
@@ -76,4 +77,19 @@ func TestLargeJobsComeLastAndNeglectedOnesFirst(t *testing.T) {
 	assert.Negative(t, compareJobs(of(objectBytes-1, 2), of(objectBytes, 1)))
 	assert.Negative(t, compareJobs(of(2, 1), of(1, 2)))
 	assert.Negative(t, compareJobs(of(9*objectBytes, 1), of(objectBytes, 2)))
+}
+
+func TestUploadedSegmentsShortenTheLag(t *testing.T) {
+	g := newLedger(time.Unix(10, 0))
+	l := &log{}
+	l.HighWatermark = 9
+	l.Segments = []locallog.SegmentInfo{{Next: 5, Created: time.Unix(1, 0)}, {Base: 5, Next: 9, Created: time.Unix(40, 0)}}
+	for range 2 {
+		g.look(l)
+		g.setCut(time.Unix(60, 0))
+		assert.Equal(t, time.Unix(10, 0), g.completeUpTo())
+	}
+	l.RemoteEndOffset = 5
+	g.look(l)
+	assert.Equal(t, time.Unix(40, 0), g.completeUpTo())
 }
