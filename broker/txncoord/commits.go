@@ -44,7 +44,8 @@ func (c *Coordinator) AwaitCommits(ctx context.Context) error {
 
 func (c *Coordinator) awaitsMarkers(t *txnStart, decidedMs int64) bool {
 	_, open := c.starts.Load(t)
-	return open && decidedMs != 0 && t.commitsMs.Load() == decidedMs && time.Since(time.UnixMilli(decidedMs)) < markersWaitMax
+	return open && decidedMs != 0 && t.commitsMs.Load() == decidedMs &&
+		time.Since(time.UnixMilli(decidedMs)) < markersWaitMax
 }
 
 // awaitLoads returns an error unless this broker knows the transactions of every partition that it leads.

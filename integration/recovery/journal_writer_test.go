@@ -56,7 +56,12 @@ func TestBrokersThatStopTogetherLeaveEveryRecordInTheJournal(t *testing.T) {
 	old := startSite(t, 3, set)
 	old.CreateTopic("orders", 3, 3)
 	old.CreateTopic("single", 3, 1)
-	kit.Eventually(t, kit.ClusterTimeout, "the journal is open", func() bool { return !old.tier("orders").Journal.Behind })
+	kit.Eventually(
+		t,
+		kit.ClusterTimeout,
+		"the journal is open",
+		func() bool { return !old.tier("orders").Journal.Behind },
+	)
 	old.fill("orders", 3, 3, "a")
 	old.fill("single", 3, 3, "a")
 	want := old.records("orders", "single")

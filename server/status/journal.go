@@ -30,7 +30,8 @@ func (r *Reporter) addLocalJournal(t *report.Tier) {
 	}
 	if s.Late != nil {
 		lag := units.Millis(1000 * max(1, int64(s.Lag.Seconds())))
-		f := r.updated(location.Describe(s.Late)).Within(fmt.Sprintf("the journal of broker %d is %s behind: ", r.Self, lag), "")
+		f := r.updated(location.Describe(s.Late)).
+			Within(fmt.Sprintf("the journal of broker %d is %s behind: ", r.Self, lag), "")
 		f.Code = report.CodeJournalBehind
 		warn(&t.Store, asStoreWarnings(f)...)
 	}

@@ -14,7 +14,8 @@ const behindAge = 5 * time.Second
 // IsBehind reports whether segments go at full speed and still wait, as on a narrow link.
 func (a *Archiver) IsBehind() bool {
 	waits := func(p PartitionStatus) bool {
-		return p.Uploading && p.LastError.Text == "" && p.PendingSegments > 0 && a.cfg.Now().Sub(p.OldestPending) > behindAge
+		return p.Uploading && p.LastError.Text == "" && p.PendingSegments > 0 &&
+			a.cfg.Now().Sub(p.OldestPending) > behindAge
 	}
 	return a.pacer.Rate() == 0 && slices.ContainsFunc(a.Status(), waits)
 }

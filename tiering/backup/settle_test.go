@@ -35,7 +35,11 @@ func (w *healingWorld) tick(settle settling) []cluster.Offset {
 	if !found {
 		return nil
 	}
-	o, _, err := readNewestIntactObject[Offsets](w.t.Context(), &reader{store: w.store, layout: w.layout}, []ObjectName{newest})
+	o, _, err := readNewestIntactObject[Offsets](
+		w.t.Context(),
+		&reader{store: w.store, layout: w.layout},
+		[]ObjectName{newest},
+	)
 	require.NoError(w.t, err)
 	return offsetsInOrders(o)
 }

@@ -26,10 +26,13 @@ func (f *Flusher) Collectors() []prometheus.Collector {
 				return 0
 			},
 		),
-		gauge("strandline_remote_unsaved_records",
-			"Decided records of the tiered partitions led here that are not in the store, as segments or in the journal.", func() float64 {
+		gauge(
+			"strandline_remote_unsaved_records",
+			"Decided records of the tiered partitions led here that are not in the store, as segments or in the journal.",
+			func() float64 {
 				return float64(f.sumUnsaved().records)
-			}),
+			},
+		),
 		gauge("strandline_remote_unsaved_seconds",
 			"Age of the oldest decided record of the tiered partitions led here that is not in the store.", func() float64 {
 				return f.sumUnsaved().oldest.Seconds()

@@ -83,7 +83,10 @@ func TestUploadedSegmentsShortenTheLag(t *testing.T) {
 	g := newLedger(time.Unix(10, 0))
 	l := &log{}
 	l.HighWatermark = 9
-	l.Segments = []locallog.SegmentInfo{{Next: 5, Created: time.Unix(1, 0)}, {Base: 5, Next: 9, Created: time.Unix(40, 0)}}
+	l.Segments = []locallog.SegmentInfo{
+		{Next: 5, Created: time.Unix(1, 0)},
+		{Base: 5, Next: 9, Created: time.Unix(40, 0)},
+	}
 	for range 2 {
 		g.look(l)
 		g.setCut(time.Unix(60, 0))
