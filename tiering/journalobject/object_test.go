@@ -41,9 +41,14 @@ func TestTheGoldenObjectKeepsItsBytesAndItsKey(t *testing.T) {
 	require.Equal(t, golden, journaltest.Encode(want...))
 
 	w := newStore()
-	name := journalobject.Name{Series: journalobject.Series{Generation: 2, Restores: 1}, CutMs: 17e11, Broker: 4, Pieces: 2}
+	name := journalobject.Name{
+		Series: journalobject.Series{Generation: 2, Restores: 1},
+		CutMs:  17e11,
+		Broker: 4,
+		Pieces: 2,
+	}
 	o := journaltest.PutBytes(t, w, name, golden)
-	require.Equal(t, "loc/journal/00000000000000000002-0000000001/1700000000000-4-2.v1", o.Key)
+	require.Equal(t, "journal/loc/00000000000000000002-0000000001/1700000000000-4-2.v1", o.Key)
 	pieces, err := o.ReadPieces(t.Context(), w.Store)
 	require.NoError(t, err)
 	require.Equal(t, []journalobject.Piece{
@@ -57,10 +62,10 @@ func TestTheGoldenObjectKeepsItsBytesAndItsKey(t *testing.T) {
 func TestAListingHasOnlyTheKeysOfThisFormat(t *testing.T) {
 	w := newStore()
 	o := journaltest.Put(t, w, journalobject.Name{CutMs: 5, Broker: 1}, goldenPieces()...)
-	const folder = "loc/journal/00000000000000000000-0000000000/"
+	const folder = "journal/loc/00000000000000000000-0000000000/"
 	for _, key := range []string{
 		o.Key + ".copy", folder + "0000000000005-1-2.v2", folder + "5-1-2.v1", folder + "-000000000005-1-2.v1",
-		"loc/journal/notes.txt",
+		"journal/loc/notes.txt",
 	} {
 		_, err := w.Store.Put(t.Context(), key, objstore.NewBytesBody([]byte("x")), objstore.PutOptions{})
 		require.NoError(t, err)
@@ -120,7 +125,10 @@ func TestImpossibleContentWithRightChecksumsIsDamage(t *testing.T) {
 }
 
 func TestTooManyPiecesAreRefusedUnread(t *testing.T) {
-	o := journalobject.Object{Name: journalobject.Name{Pieces: journalobject.PiecesMax + 1}, Info: objstore.Info{Bytes: 1 << 40}}
+	o := journalobject.Object{
+		Name: journalobject.Name{Pieces: journalobject.PiecesMax + 1},
+		Info: objstore.Info{Bytes: 1 << 40},
+	}
 	_, err := o.ReadPieces(t.Context(), nil)
 	require.ErrorIs(t, err, manifest.ErrCorrupt)
 }

@@ -2,7 +2,6 @@ package replay
 
 import (
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"hash"
 	"slices"
@@ -13,8 +12,6 @@ import (
 	"strandline/internal/cluster"
 	"strandline/tiering/segmentobject"
 )
-
-var errOtherBatches = errors.New("a batch lies across the end of the records before it")
 
 // builder describes the segment object of some batches, and keeps the state that a log would. It does no I/O.
 type builder struct {
@@ -47,24 +44,34 @@ func newBuilder(source segmentobject.Source, last *segmentobject.Index) *builder
 	return b
 }
 
-// addPiece appends those batches of a checked piece that the log lacks, up to the offset end. They are data[from:to].
-// After an error, the log is unchanged.
-func (b *builder) addPiece(data []byte, end cluster.Offset) (from, to int, _ error) {
+// fits reports whether a checked piece has whole batches from the log's end up to the offset end. In one history, all
+// batches have the same bounds. Only the log start may lie inside one.
+func (b *builder) fits(data []byte, end cluster.Offset) bool {
+	atLogStart := b.decidedBelow == 0 && b.source.Bytes == 0
+	for batch, rest, err := recordbatch.First(data); err == nil; batch, rest, err = recordbatch.First(rest) {
+		isCutAt := func(o cluster.Offset) bool { return batch.BaseOffset() < o && o < batch.NextOffset() }
+		if isCutAt(end) || (isCutAt(b.source.End) && !atLogStart) {
+			return false
+		}
+	}
+	return true
+}
+
+// addPiece appends those batches of a piece that the log lacks, up to the offset end. They are data[from:to].
+func (b *builder) addPiece(data []byte, end cluster.Offset) (from, to int) {
 	for to < len(data) {
-		batch, _, _ := recordbatch.First(data[to:])
-		switch isFirst := b.decidedBelow == 0 && b.source.Bytes == 0; {
+		batch, _, _ := recordbatch.First(data[to:]) // the piece is checked
+		switch {
 		case batch.NextOffset() > end:
-			return from, to, nil
+			return from, to
 		case batch.NextOffset() <= b.source.End:
 			from += len(batch)
-		case batch.BaseOffset() < b.source.End && !isFirst: // only the log start may lie inside a batch
-			return 0, 0, errOtherBatches
 		default:
 			b.add(batch)
 		}
 		to += len(batch)
 	}
-	return from, to, nil
+	return from, to
 }
 
 func (b *builder) add(batch recordbatch.Batch) {

@@ -63,11 +63,12 @@ func (r Rebuilder) addPieces(b *builder, c pieceChain, file disk.File) (damage, 
 		if damage = p.Check(p.object.Key, data); damage != nil {
 			return damage, nil
 		}
-		place := c.pieces[0].place + b.source.Bytes
-		from, to, err := b.addPiece(data, p.end)
-		if err != nil {
-			return &manifest.CorruptError{Key: p.object.Key, Position: int(p.Position), Reason: err.Error()}, nil
+		if !b.fits(data, p.end) {
+			const reason = "its batches have other bounds than those beside them"
+			return &manifest.CorruptError{Key: p.object.Key, Position: int(p.Position), Reason: reason}, nil
 		}
+		place := c.pieces[0].place + b.source.Bytes
+		from, to := b.addPiece(data, p.end)
 		if place == p.place+int64(from) {
 			continue
 		}

@@ -1,0 +1,140 @@
+package recovery
+
+import (
+	"math"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/internal/cluster"
+	"strandline/internal/disk/disktest"
+	"strandline/internal/finding"
+	"strandline/metadata/image"
+	"strandline/metadata/request"
+	"strandline/tiering/backup"
+	"strandline/tiering/inventory/inventorytest"
+	"strandline/tiering/journalobject"
+	"strandline/tiering/journalobject/journaltest"
+	"strandline/tiering/objstore"
+	"strandline/tiering/objstore/faultstore"
+	"strandline/tiering/rangecache"
+)
+
+// journalStore is the store of a lost cluster whose topic "t" has records only in the journal.
+type journalStore struct {
+	*inventorytest.Source
+	t      *testing.T
+	lost   *world
+	faults *faultstore.Store
+}
+
+func newJournalStore(t *testing.T) *journalStore {
+	s := &journalStore{Source: inventorytest.NewSource(t), t: t, lost: newWorld(t, "lost", 1, nil)}
+	s.faults = faultstore.New(s.Writer.Store, 1)
+	s.lost.create("t", 1, nil)
+	s.write(1, 10_000, "t", 0, 0, 3)
+	return s
+}
+
+func (s *journalStore) write(broker cluster.BrokerID, ms int64, topic string, n int32, base, end cluster.Offset) {
+	name := journalobject.Name{Series: journalobject.Series{Generation: 1}, CutMs: ms, Broker: broker}
+	journaltest.Put(s.t, s.Writer, name, journaltest.Records(s.At(topic, n).TP, cluster.NoLeaderEpoch, 0, base, end))
+}
+
+func (s *journalStore) tryPlan(w *world, r Request, final bool) (*planner, error) {
+	fs := disktest.NewCrash(1)
+	require.NoError(s.t, fs.MkdirAll("/cache"))
+	service := NewService(ServiceConfig{
+		Broker:      w.broker,
+		Store:       s.faults,
+		Scratch:     rangecache.Scratch{FS: fs, Dir: "/cache"}.Create,
+		ScratchRoom: func() int64 { return math.MaxInt64 },
+	})
+	v := w.survey(s.lost)
+	v.owner.LocationID = s.Writer.Layout.Location
+	return service.planWithJournal(s.t.Context(), &job{Request: r}, v, final)
+}
+
+func (s *journalStore) plan(w *world, r Request, final bool) *planner {
+	p, err := s.tryPlan(w, r, final)
+	require.NoError(s.t, err)
+	return p
+}
+
+func (s *journalStore) segmentObjects() int {
+	sizes := s.Sizes()
+	return sizes.Len()
+}
+
+func (p *planner) findingCodes() (codes []finding.Code) {
+	for _, f := range p.plan.Findings {
+		codes = append(codes, f.Code)
+	}
+	return codes
+}
+
+func TestOnlyAPlanThatIsCarriedOutUploadsTheJournal(t *testing.T) {
+	s, next := newJournalStore(t), newWorld(t, "next", 1, nil)
+	s.lost.groups = []backup.Group{{ID: "g", Offsets: []backup.Offset{{Topic: backup.TopicID(s.TP.Topic), Offset: 9}}}}
+	require.Error(t, s.plan(next, Request{Names: []string{"t", "other"}}, true).refusalError())
+	for _, final := range []bool{false, true} {
+		require.Zero(t, s.segmentObjects())
+		p := s.plan(next, Request{}, final)
+		require.EqualValues(t, 10_000, p.plan.JournalMs)
+		require.EqualValues(t, 3, p.plan.Topics[0].Partitions[0].End)
+		require.EqualValues(t, 1, p.plan.Topics[0].Partitions[0].Objects)
+		require.EqualValues(t, 3, p.offsets["g"][0].Offset)
+		require.Empty(t, p.findingCodes())
+	}
+	require.Equal(t, 1, s.segmentObjects())
+}
+
+func TestTheJournalContinuesOnlyTieredTopicsThatStillExisted(t *testing.T) {
+	s := newJournalStore(t)
+	s.lost.create("local", 1, map[string]string{image.RemoteStorageEnableKey: "false"})
+	s.lost.create("gone", 1, nil)
+	s.lost.delete("gone", false)
+	for i, name := range []string{"local", "gone", "unknown"} {
+		s.write(1, int64(i), name, 0, 0, 3)
+	}
+	s.write(1, 5, "t", 1, 0, 2) // the snapshot lacks this partition
+	for _, names := range [][]string{nil, {"gone", "local", "t"}} {
+		ends := map[string][]cluster.Offset{}
+		for _, topic := range s.plan(newWorld(t, "next", 1, nil), Request{Names: names}, false).plan.Topics {
+			for _, part := range topic.Partitions {
+				if part.End > 0 {
+					ends[topic.Name] = append(ends[topic.Name], part.End)
+				}
+			}
+		}
+		require.Equal(t, map[string][]cluster.Offset{"t": {3, 2}}, ends)
+	}
+}
+
+func TestThePlanSaysWhereTheJournalEndsEarly(t *testing.T) {
+	s := newJournalStore(t)
+	s.write(2, 60_000, "t", 1, 0, 2)
+	s.write(2, 70_000, "t", 1, 4, 6)
+	journaltest.PutBytes(t, s.Writer, journalobject.Name{CutMs: 80_000, Pieces: 1}, []byte("short"))
+	p := s.plan(newWorld(t, "next", 1, nil), Request{}, false)
+	require.EqualValues(t, 70_000, p.plan.JournalMs)
+	require.Equal(t, []finding.Code{"journal-is-damaged", "journal-has-a-gap", "journal-ends-early"}, p.findingCodes())
+	require.Contains(t, p.plan.Warnings[1], "t-1 at offset 2 of 6")
+	require.Contains(t, p.plan.Warnings[2], "broker 1 last wrote to the journal at 1970-01-01T00:00:10Z")
+	require.NoError(t, p.refusalError())
+}
+
+func TestAfterARestoreTheJournalIsNamedAndBlocksNothing(t *testing.T) {
+	s := newJournalStore(t)
+	require.Empty(t, s.plan(s.lost, Request{}, true).findingCodes())
+	s.lost.do(image.RestoreRecords(1, request.RestoreNoticed)...)
+	for range 2 {
+		p := s.plan(s.lost, Request{}, true)
+		require.Equal(t, []finding.Code{"journal-is-unused"}, p.findingCodes())
+		require.NoError(t, p.refusalError())
+		require.Zero(t, s.segmentObjects())
+		s.faults.SetOutage(true)
+	}
+	_, err := s.tryPlan(newWorld(t, "next", 1, nil), Request{}, true)
+	require.ErrorIs(t, err, objstore.ErrUnavailable, "an empty cluster must not go on without it")
+}
