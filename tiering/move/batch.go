@@ -90,8 +90,8 @@ type boundary struct {
 	nextFolder string // of the first partition after it
 }
 
-// batches yields all that a move copies, apart from the backups. Each batch has a listing of its own, so that none
-// grows old while earlier batches are copied.
+// batches yields all that a move copies, apart from the backups and the journal. Each batch has a listing of its own,
+// so that none grows old while earlier batches are copied.
 func (p *Plan) batches(ctx context.Context) iter.Seq2[*batch, error] {
 	return func(yield func(*batch, error) bool) {
 		if !yield(&p.owners, nil) {

@@ -52,6 +52,10 @@ type Report struct {
 // a new Plan continues the work. done is called with the size of each finished object.
 func (p *Plan) Copy(ctx context.Context, done func(bytes int64)) (Report, error) {
 	c := &copier{slots: make(chan struct{}, concurrentCopiesMax), done: done, damaged: map[string]error{}}
+	replaced, err := c.copyJournal(ctx, p.newBatch())
+	if err != nil {
+		return c.report, err
+	}
 	for b, err := range p.batches(ctx) {
 		if err == nil {
 			err = c.copyBatch(ctx, b)
@@ -65,7 +69,10 @@ func (p *Plan) Copy(ctx context.Context, done func(bytes int64)) (Report, error)
 	if err := c.copyBackups(ctx, p.newBatch()); err != nil {
 		return c.report, err
 	}
-	return c.report, errors.Join(c.damageError(), c.unfinished)
+	if err := errors.Join(c.damageError(), c.unfinished); err != nil || len(replaced) == 0 {
+		return c.report, err
+	}
+	return c.report, p.owners.to.Delete(ctx, replaced...)
 }
 
 // copier is the state of one Copy.

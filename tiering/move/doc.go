@@ -13,6 +13,8 @@
 //   - C3 The snapshot and the group offsets are listed and copied last, so they are no older
 //     than those that the source had beside any copied manifest.
 //   - C4 A damaged segment fails the move, unless its records are deleted or the target has its replacement.
+//   - C5 The journal is copied before the partitions. The target loses an object of it only after a whole copy of
+//     partitions that were listed when the source no longer had it.
 //
 // Goroutines: Copy has a bounded number that end with it.
 //

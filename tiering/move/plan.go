@@ -94,11 +94,13 @@ func (p *Plan) Measure(ctx context.Context, listed func(bytes int64)) error {
 	for _, size := range from.sizes.All() {
 		listed(size)
 	}
-	for info, err := range from.objects(ctx, from.layout.Root(), "") {
-		if err != nil {
-			return err
+	for _, prefix := range []string{from.layout.JournalPrefix(), from.layout.Root()} {
+		for info, err := range from.objects(ctx, prefix, "") {
+			if err != nil {
+				return err
+			}
+			listed(info.Bytes)
 		}
-		listed(info.Bytes)
 	}
 	return nil
 }

@@ -1,5 +1,5 @@
 // Package verify carries out `tier verify` on a broker. It compares the store with the
-// catalog, and reads every live segment, manifest and backup object against its checksums.
+// catalog, and reads every live segment, manifest, backup object and object of the journal against its checksums.
 //
 // Owns: the runs and their findings. May not touch: the content of the store, the catalog,
 // or the read cache.
@@ -18,6 +18,8 @@
 //   - Y6 A manifest or backup object is missing if the store has neither the last one that its writer
 //     knows of, nor a later one. Without that knowledge, any version will do, and one is demanded only
 //     once it is overdue. The report names the writers that did not answer.
+//   - Y7 A part of the journal is missing if two listings in a row show the same gap after a partition's segments.
+//     Nothing shows the loss of the newest objects until a later one follows them.
 //
 // Goroutines: one for each run, its readers, and one that checks findings again; Close cancels them and waits.
 //

@@ -33,6 +33,8 @@ type Finding struct {
 	// The fields "of" and "segment" identify the object's partition and segment. Each is zero if the object has none.
 	of      cluster.TopicPartition
 	segment cluster.SegmentID
+	// inJournal is set for an object or a gap of the journal.
+	inJournal bool
 }
 
 // Report is the result of a verification.

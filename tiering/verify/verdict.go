@@ -31,6 +31,9 @@ func (f Finding) toRemoteFinding() remotelog.Finding {
 	if f.Problem == MarksDeletion {
 		detail, remedy = strings.TrimSuffix(detail, "; "+unmarkRemedy), unmarkRemedy
 	}
+	if f.inJournal {
+		detail, remedy = strings.TrimSuffix(detail, "; "+journalRemedy), journalRemedy
+	}
 	return remotelog.Finding{
 		Remedy:    remedy,
 		Key:       f.Key,
@@ -136,6 +139,9 @@ func (ve *verification) recheck(ctx context.Context, f remotelog.Finding) (bad [
 			return nil, err
 		}
 		return ve.checkSegment(ctx, store, f.Partition, segment)
+	}
+	if strings.HasPrefix(f.Key, ve.layout.JournalPrefix()) {
+		return ve.recheckJournal(ctx, store, f.Key)
 	}
 	bad, err = ve.checkMetadataObject(ctx, store, f.Key, nil)
 	if err != nil || len(bad) > 0 {
