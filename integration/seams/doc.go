@@ -12,6 +12,7 @@
 //
 //   - A share group leaves records unfinished. Its next fetches must bring each record of
 //     the log that it has not accepted.
+//   - With a journal, its topics get records after the flush, which must return too.
 //   - Streams groups join again and must keep their offsets.
 //   - A protected topic stays protected. Other features lift that for the moment of their change.
 //   - Each schema id must keep its schema.
@@ -27,11 +28,11 @@
 //
 // TestOneSurvivorIsEnough destroys a majority of the voters under writes and transactions, and forces the quorum. Each
 // acknowledged record that a remaining replica or the store had is then read at its offset. No transaction hangs or
-// shows aborted records, and no group is beyond its log.
+// shows aborted records, and no group is beyond its log. Every second seed has a journal, which the plan must name as unused.
 //
 // The other tests recover after damaged objects were repaired, lose a cluster with a new
 // queue without a flush, keep a share group's member through an undelete, and bring groups'
-// offsets back after an undelete and after a forced quorum.
+// offsets back after an undelete and after a forced quorum. journal_test.go has a damaged journal, and restored disks.
 //
 // seams_test.go has the course of a seed, and features_test.go the table of features.
 package seams

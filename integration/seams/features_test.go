@@ -22,7 +22,9 @@ type feature struct {
 	concede func(w *world, plan *recovery.Plan, before portrait)
 	// flushed runs while the store has all of the subject: before each loss, and at the end.
 	flushed func(w *world)
-	// last runs once, after that.
+	// unflushed runs after that, if a loss follows.
+	unflushed func(w *world)
+	// last runs once, at the end.
 	last func(w *world)
 }
 
@@ -74,6 +76,7 @@ func features() []feature {
 			name: "a recovery window set at run time", change: lengthenRecoveryWindow, portray: portrayDefaults,
 			concede: concedeDefaults,
 		},
+		{name: "journal", configure: enableJournal, unflushed: writeOnlyToTheJournal},
 		{name: "attach", flushed: followSubject, last: viewThePast},
 		{name: "branches", last: branchOff},
 	}

@@ -89,6 +89,8 @@ func newDisaster(w *world) *disaster {
 
 func (d *disaster) hasDedicatedControllers() bool { return d.brokers[0] != d.voters[0] }
 
+func (d *disaster) hasJournal() bool { return d.seed%2 == 0 }
+
 func (d *disaster) draw(among []int32, count int) []int32 {
 	drawn := slices.Clone(among)
 	d.rng.Shuffle(len(drawn), func(i, j int) { drawn[i], drawn[j] = drawn[j], drawn[i] })
@@ -105,6 +107,9 @@ func (d *disaster) configure(_ string, settings map[string]string) {
 		settings["process.roles"], settings["listeners"] = "broker", clients
 	}
 	settings["remote.recovery.window.ms"] = month
+	if d.hasJournal() {
+		maps.Copy(settings, withJournal)
+	}
 	for _, line := range d.files[node] {
 		key, value, _ := strings.Cut(line, "=")
 		settings[key] = value
@@ -146,6 +151,9 @@ func (d *disaster) run() {
 	onSoundLogs := d.recordsOnDisks([]int32{d.soundLogs}, false)
 	d.forceQuorum()
 	undecided := d.awaitForce(before)
+	if d.hasJournal() {
+		require.True(t, namesUnusedJournal(d.dryRun()))
+	}
 	d.shuffleSteps()
 	d.replaceAndElect()
 	d.cluster.recover()

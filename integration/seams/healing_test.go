@@ -135,10 +135,10 @@ func TestARecoveredClusterKeepsItsGenerationWithoutItsOwnerObject(t *testing.T) 
 	})
 }
 
-func (d *damaged) tierStatus() (status report.Tier) {
+func (c *cluster) tierStatus() (status report.Tier) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.UnknownTags.Set(extension.Tag, []byte(report.TierPath))
-	resp := get(d.cluster, func() (*kmsg.DescribeClusterResponse, error) { return req.RequestWith(ctx, d.client) })
-	d.readStatus(report.TierPath, &resp.UnknownTags, &status)
+	resp := get(c, func() (*kmsg.DescribeClusterResponse, error) { return req.RequestWith(ctx, c.client) })
+	c.readStatus(report.TierPath, &resp.UnknownTags, &status)
 	return status
 }

@@ -40,6 +40,7 @@ var keyKinds = []keyKind{
 	{"owner/broker-", `^owner/broker-\d+/\d{20}$`, unneeded},
 	{"owner/proof-", `^owner/proof-`, unneeded},
 	{"bundles/", `^bundles/`, unneeded},
+	{"journal/", `^journal/[^/]+/\d{20}-\d{10}/\d{13}-\d+-\d+\.v1$`, unneeded}, // after a flush
 	{".seg", `/\d{20}-[^/]+\.seg$`, named},
 	{"/manifest-", `/manifest-\d+-\d+$`, rewritten},
 	{"/run-", `/run-\d{20}-[^/]+$`, rewritten},

@@ -120,6 +120,11 @@ func (w *world) flush() {
 func (w *world) lose() {
 	w.compare("before the loss")
 	w.flush()
+	w.eachFeature(func(f feature) {
+		if f.unflushed != nil {
+			f.unflushed(w)
+		}
+	})
 	old := w.subject
 	old.sim.Destroy()
 	w.losses++

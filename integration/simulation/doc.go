@@ -230,6 +230,12 @@
 //     written.
 //   - It then takes and uploads a new producer's records.
 //
+// Half of the seeds with a recovery have a journal with an interval of 1 s, also in TestWholeLogs and TestAttach. In
+// TestTotalLoss, such a cluster is lost just after the faults, or when it has been whole for 5 s, or after a clean stop.
+//
+//   - The recovery of a whole cluster has each record, commit and deletion that was acknowledged 1.5 s before the loss.
+//     That stands for 15 s. After a clean stop, it has every acknowledged record and deletion.
+//
 // # Examining a failure
 //
 // A failed seed keeps a folder:

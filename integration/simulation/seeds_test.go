@@ -144,12 +144,28 @@ func TestMoves(t *testing.T) { runSeeds(t, 2, 100, chaos.NewMovePlan) }
 func TestCuts(t *testing.T) { runSeeds(t, 3, 60, chaos.NewCutPlan) }
 
 // TestTotalLoss loses every disk under load, and recovers from the store into a cluster of another size.
-func TestTotalLoss(t *testing.T) { runSeeds(t, 3, 100, chaos.NewLossPlan) }
+func TestTotalLoss(t *testing.T) {
+	results := runSeeds(t, 4, 100, chaos.NewLossPlan)
+	t.Cleanup(func() {
+		seeds, replayed := len(results), 0
+		for range seeds {
+			replayed += (<-results).Work.Replayed
+		}
+		t.Logf("in %d seeds, %d records returned after the catalog's end", seeds, replayed)
+		if seeds > 3 && replayed < 5*seeds {
+			t.Error("that is too little to prove anything about the journal")
+		}
+	})
+}
 
 // TestTheFirstLeaderAfterARecoveryIsKilled needs the next leader to end the transactions that
 // are open at the tier's end.
 func TestTheFirstLeaderAfterARecoveryIsKilled(t *testing.T) {
-	runSeeds(t, 1, 5, func(uint64) chaos.Plan { return chaos.NewLossPlan(43) })
+	runSeeds(t, 1, 5, func(uint64) chaos.Plan {
+		plan := chaos.NewLossPlan(43)
+		plan.Journal = false // its recovery would end them
+		return plan
+	})
 }
 
 // runSeeds starts a parallel subtest for each seed. The channel has their results when

@@ -22,11 +22,6 @@ const claimsOver = 6 * time.Second
 // recoveredEpochMin is above the leader epochs of a lost cluster, and below those of a recovered one.
 const recoveredEpochMin = 500
 
-// recoverySteps are the steps of a recovery at which a Hold can wait, in their order.
-var recoverySteps = []string{
-	"recovery.marked", "recovery.taken-over", "recovery.created", "recovery.partition", "recovery.restored",
-}
-
 // Losable is a Cluster whose store outlives it.
 type Losable interface {
 	Cluster
@@ -44,6 +39,7 @@ func NewLossPlan(seed uint64) Plan {
 	p := NewPlan(seed)
 	p.Lost, p.Tables, p.Transactions, p.SteadyClocks = true, true, true, true
 	p.Grows, p.Recreates, p.Blackouts, p.Episodes = false, false, false, 2
+	p.Journal = hasJournal(seed)
 	if seed%4 == 3 {
 		p.Nodes, p.Voters = 1, 1
 	}
@@ -114,6 +110,7 @@ func (r *run) loseAll(cluster Losable) (stored []history.Event) {
 	if r.plan.Regrows && r.settle() {
 		r.awaitBacklog(stop)
 	}
+	r.awaitCalm(e.rng)
 	r.await("waiting for uploads and a rewrite", func() error {
 		time.Sleep(upTo(e.rng, time.Second))
 		var err error
@@ -129,15 +126,13 @@ func (r *run) loseAll(cluster Losable) (stored []history.Event) {
 		}
 		return nil
 	})
-	for _, node := range r.nodes {
-		r.inject(Fault{Kind: PowerLoss, Node: node, Abrupt: true})
-	}
-	return stored
+	return r.end(stored)
 }
 
 func (r *run) recoverWithKills(rng *rand.Rand) bool {
 	// A deletion or an unfinished upload may leave a gap. The history's check finds other losses.
-	return r.executeWithKills(rng, recovery.RecoverPath, recovery.Request{Execute: true, AcceptLoss: true}, recoverySteps)
+	req := recovery.Request{Execute: true, AcceptLoss: true}
+	return r.executeWithKills(rng, recovery.RecoverPath, req, r.plan.recoverySteps())
 }
 
 // executeWithKills kills nodes at two steps of a recovery or an attachment. It repeats the command as an operator does,
@@ -201,19 +196,14 @@ func (r *run) auditRecovered(stored []history.Event, recorder *history.Recorder)
 				return err
 			}
 			all.Kind, all.Partition, ends[p] = history.Recovered, p.name, all.End
-			// The new leader writes the lost markers of the transactions that are open at the tier's end.
-			for n := len(all.Records) - 1; n >= 0 && all.Records[n].Marker != "" &&
-				all.Records[n].Epoch >= recoveredEpochMin; n-- {
+			own := stored[slices.IndexFunc(stored, func(e history.Event) bool { return e.Partition == p.name })]
+			for n := len(all.Records) - 1; n >= 0 && r.plan.isAddedMarker(all.Records[n], own); n-- {
 				all.Records, all.End = all.Records[:n], all.Records[n].Offset
 			}
 			recorder.Add(all)
 			all.Kind, all.Records, all.Asked = history.ReadCommitted, committed, time.Now()
-			for _, e := range stored {
-				if e.Partition == p.name {
-					whole := all.Within(e) // only this range is free of gaps
-					all.Offset, all.End = whole.Offset, whole.End
-				}
-			}
+			whole := all.Within(own) // only this range is free of gaps
+			all.Offset, all.End = whole.Offset, whole.End
 			recorder.Add(all)
 			if p.table {
 				table = all

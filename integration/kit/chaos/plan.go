@@ -45,6 +45,8 @@ type Plan struct {
 	Queues bool
 	// Lost replaces the topics with tiered ones, for RunLoss.
 	Lost bool
+	// Journal turns the journal on, in a plan with Lost.
+	Journal bool
 	// Cuts leaves one plain topic, for RunCuts.
 	Cuts bool
 	// Attached adds a topic with retention to those of Lost, for RunAttach.
@@ -137,6 +139,9 @@ func (p Plan) Settings() map[string]string {
 	}
 	if p.freezes() {
 		settings["remote.recovery.window.ms"] = "3600000"
+	}
+	if p.Journal {
+		addJournalSettings(settings)
 	}
 	return settings
 }
@@ -231,6 +236,9 @@ func (p Plan) configOf(t topic) map[string]string {
 	c := map[string]string{"min.insync.replicas": "2", "internal.segment.bytes": "8192", "index.interval.bytes": "512"}
 	if t.tiered {
 		c["remote.storage.enable"], c["internal.segment.bytes"], c["local.retention.bytes"] = "true", "2048", "2048"
+	}
+	if p.Journal && t.name == "tiered" { // so its unsaved records outlast several leaders
+		c["internal.segment.bytes"] = "8192"
 	}
 	if t.compacted {
 		c["cleanup.policy"], c["internal.segment.bytes"] = "compact", "2048"

@@ -34,6 +34,7 @@ const (
 	Erased               Rule = "old values are erased"
 	StoreMatches         Rule = "the store has what catalog and manifests name, and no more"
 	StoreReturns         Rule = "a recovery returns all that the store had"
+	JournalKeepsUp       Rule = "a recovery returns what the journal has promised"
 	Atomic               Rule = "a transaction is visible whole, and only if committed"
 	OffsetsFollow        Rule = "offsets commit with their records"
 	PendingHidden        Rule = "pending and aborted offsets are never visible"
@@ -159,6 +160,7 @@ func (c *checker) check() {
 	c.checkTier()
 	c.checkTable()
 	c.checkRecovered()
+	c.checkJournal()
 	c.checkQueues()
 	for _, e := range c.of(StoreDiffers) {
 		c.fail(StoreMatches, "%s", e.Text)

@@ -170,6 +170,8 @@ const (
 	Replica Kind = "replica"
 	// Stored: when the cluster was lost, the store had Records for [Offset, End) in the Generation.
 	Stored Kind = "stored"
+	// Journaled: when the cluster was lost, the journal had to have all that was acknowledged before Asked.
+	Journaled Kind = "journaled"
 	// Recovered: after a recovery from the store, the log is [Offset, End) and a consumer reads Records.
 	Recovered Kind = "recovered"
 	// LeaderShorter: after a power loss, the leader's files ended at Offset and a follower's at End. Text is the topic.

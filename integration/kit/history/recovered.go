@@ -1,5 +1,10 @@
 package history
 
+import "time"
+
+// markerDelay bounds how long a whole cluster takes to write the markers of a commit that it has acknowledged.
+const markerDelay = 500 * time.Millisecond
+
 // Within returns the part of a read that lies in the range of another event.
 func (e Event) Within(other Event) Event {
 	e.Offset = max(e.Offset, other.Offset)
@@ -32,4 +37,49 @@ func (c *checker) checkRecovered() {
 			}
 		}
 	}
+}
+
+// checkJournal requires the records, commits and deletions that were acknowledged in time to outlast a loss.
+func (c *checker) checkJournal() {
+	recovered, reads := c.of(Recovered), c.of(ReadCommitted)
+	if len(c.of(Journaled)) == 0 || len(recovered) == 0 {
+		return
+	}
+	until, got := c.of(Journaled)[0].Asked, recovered[0]
+	for _, e := range c.of(Deleted) {
+		if e.At.Before(until) && got.Offset < e.Offset {
+			c.fail(StaysDeleted, "the recovered log starts at %d, but records below %d were deleted", got.Offset, e.Offset)
+		}
+	}
+	deleted := c.highest(DeleteSent)
+	for _, e := range c.of(Acked) {
+		for _, want := range e.Records {
+			if !e.At.Before(until) || want.Offset < deleted {
+				continue
+			}
+			// Compaction may have removed the record, but the log must still reach past it.
+			if _, found := search(got.Records, want.Offset); !found && (want.Offset >= got.End || !c.removable(want)) {
+				c.fail(JournalKeepsUp, "%v was acknowledged at %v, and the log is [%d, %d) without it",
+					want, e.At.Format(time.StampMilli), got.Offset, got.End)
+			}
+			if want.Txn == 0 || !c.ledger.committed(want.Txn) || c.removable(want) {
+				continue
+			}
+			_, shown := search(reads[len(reads)-1].Records, want.Offset) // the last read is the recovered cluster's
+			if !shown && c.ledger[want.Txn].proof.At.Before(until.Add(-markerDelay)) {
+				c.fail(JournalKeepsUp, "%v was committed, and is hidden after the recovery", want)
+			}
+		}
+	}
+}
+
+// replayed counts the recovered records after the end of the catalog.
+func (c *checker) replayed() (records int) {
+	for _, got := range c.of(Recovered) {
+		for _, stored := range c.of(Stored) {
+			first, _ := search(got.Records, stored.End)
+			records += len(got.Records) - first
+		}
+	}
+	return records
 }

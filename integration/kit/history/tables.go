@@ -186,8 +186,10 @@ type Work struct {
 	Forwarded, Overtaken int
 	// Redirected counts the events of that kind.
 	Redirected int
-	Queues     QueueWork
-	Attach     AttachWork
+	// Replayed counts the recovered records that the catalog had not published.
+	Replayed int
+	Queues   QueueWork
+	Attach   AttachWork
 }
 
 // WorkIn returns the work that a history shows.
@@ -199,6 +201,7 @@ func WorkIn(events []Event) (w Work) {
 		}
 		w.ShorterLeaders += len(c.of(LeaderShorter))
 		w.Redirected += len(c.of(Redirected))
+		w.Replayed += c.replayed()
 		w.Rewrites += len(c.of(Swapped))
 		w.Imports += min(1, len(c.of(Imported)))
 		w.Forwarded, w.Overtaken = w.Forwarded+c.forwarded(), w.Overtaken+len(c.of(Overtaken))

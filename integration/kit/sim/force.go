@@ -39,3 +39,13 @@ func (c *Cluster) LoseMetadataDisk(node int32) error {
 	}
 	return disk.WriteFileAtomic(fs, metadataDir+"/rejoin", nil)
 }
+
+// BackUpDisks copies a stopped node's disks. restore puts them back while it is stopped, with the manual's steps.
+func (c *Cluster) BackUpDisks(node int32) (restore func() error) {
+	m := c.machines[node-1]
+	backup := m.currentDisk().CloneSynced()
+	return func() error {
+		m.replaceDisk(backup)
+		return backup.Remove(metadataDir + "/remote-claim.json")
+	}
+}
