@@ -34,7 +34,8 @@ func TestAWSThreeZones(t *testing.T) {
 	assert.Equal(t, "internal", r.aws("LoadBalancers[].Scheme", "elbv2 describe-load-balancers"))
 	assert.Equal(t, "required required required",
 		r.aws("Reservations[].Instances[].MetadataOptions.HttpTokens", "ec2 describe-instances"))
-	assert.Equal(t, "tier/ 1 None None tier/owner/ None 1 None tier/bundles/ None 1 None tier/ None 1 None", r.aws(
+	const rules = "tier/ 1 None None tier/owner/ None 1 None tier/bundles/ None 1 None tier/journal/ None 1 None tier/ None 1 None"
+	assert.Equal(t, rules, r.aws(
 		"Rules[].[Filter.Prefix,AbortIncompleteMultipartUpload.DaysAfterInitiation,NoncurrentVersionExpiration.NoncurrentDays,Expiration.Days]",
 		"s3api get-bucket-lifecycle-configuration --bucket "+bucket,
 	))

@@ -97,6 +97,19 @@ resource "aws_s3_bucket_lifecycle_configuration" "tier" {
     }
   }
 
+  # The journal holds every byte a second time, and its objects are deleted once segments have their records.
+  rule {
+    id     = "old-journal"
+    status = "Enabled"
+
+    filter {
+      prefix = "${local.prefix}/journal/"
+    }
+    noncurrent_version_expiration {
+      noncurrent_days = 1
+    }
+  }
+
   rule {
     id     = "deleted-objects"
     status = "Enabled"
