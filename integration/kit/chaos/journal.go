@@ -58,12 +58,15 @@ func (r *run) end(stored []history.Event) []history.Event {
 	for _, node := range r.nodes {
 		stops = append(stops, func() { r.inject(Fault{Kind: Stop, Node: node}) })
 	}
+	endOfRun := time.Now().Add(time.Hour)
 	switch r.plan.ending() {
 	case stoppedInTurn:
+		r.promise(endOfRun)
 		for _, stop := range stops {
 			stop()
 		}
 	case stoppedTogether:
+		r.promise(endOfRun)
 		together(stops...)
 	default:
 		for _, node := range r.nodes {
@@ -74,8 +77,6 @@ func (r *run) end(stored []history.Event) []history.Event {
 		}
 		return stored
 	}
-	time.Sleep(answerMax) // for the last acknowledgements to arrive
-	r.promise(time.Now())
 	// Compaction and deletions have gone on during the stop, so only the ends still hold.
 	for i := range stored {
 		stored[i].Offset, stored[i].Records = math.MaxInt64, nil

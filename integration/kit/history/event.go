@@ -170,7 +170,7 @@ const (
 	Replica Kind = "replica"
 	// Stored: when the cluster was lost, the store had Records for [Offset, End) in the Generation.
 	Stored Kind = "stored"
-	// Journaled: when the cluster was lost, the journal had to have all that was acknowledged before Asked.
+	// Journaled: the cluster is lost or begins to stop. The journal must have all that is acknowledged before Asked.
 	Journaled Kind = "journaled"
 	// Recovered: after a recovery from the store, the log is [Offset, End) and a consumer reads Records.
 	Recovered Kind = "recovered"

@@ -1,6 +1,9 @@
 package history
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // markerDelay bounds how long a whole cluster takes to write the markers of a commit that it has acknowledged.
 const markerDelay = 500 * time.Millisecond
@@ -45,7 +48,10 @@ func (c *checker) checkJournal() {
 	if len(c.of(Journaled)) == 0 || len(recovered) == 0 {
 		return
 	}
-	until, got := c.of(Journaled)[0].Asked, recovered[0]
+	promise, got := c.of(Journaled)[0], recovered[0]
+	until := promise.Asked
+	// A cluster that is stopping may lack the replicas to commit a marker.
+	commitsUntil := slices.MinFunc([]time.Time{until, promise.At}, time.Time.Compare).Add(-markerDelay)
 	for _, e := range c.of(Deleted) {
 		if e.At.Before(until) && got.Offset < e.Offset {
 			c.fail(StaysDeleted, "the recovered log starts at %d, but records below %d were deleted", got.Offset, e.Offset)
@@ -66,7 +72,7 @@ func (c *checker) checkJournal() {
 				continue
 			}
 			_, shown := search(reads[len(reads)-1].Records, want.Offset) // the last read is the recovered cluster's
-			if !shown && c.ledger[want.Txn].proof.At.Before(until.Add(-markerDelay)) {
+			if !shown && c.ledger[want.Txn].proof.At.Before(commitsUntil) {
 				c.fail(JournalKeepsUp, "%v was committed, and is hidden after the recovery", want)
 			}
 		}
