@@ -272,8 +272,10 @@ func TestSeriesNeverMix(t *testing.T) {
 		s.journal(s.records(none, 0, 0, 2), s.records(0, 1, 2, 5), s.records(1, 2, 5, 6))
 		s.series = restored
 		s.journal(s.records(none, 0, 0, 1), s.records(0, 1, 1, 3))
-		log, _ := s.recover()
+		require.EqualValues(t, 3, s.survey().Tails[0].End)
+		log, survey := s.recover()
 		require.Equal(t, "0@0 1@1 2@1", log)
+		require.Zero(t, survey.Tails[0].BrokenAt)
 	})
 	t.Run("one from before a restore continues its own segments", func(t *testing.T) {
 		s := newStore(t)
