@@ -60,7 +60,10 @@ func copyFromKafka(b *testing.B) {
 	b.Run("MirrorMaker", func(b *testing.B) {
 		target := startArchive(b)
 		properties := filepath.Join(b.TempDir(), "mirror-maker.properties")
-		require.NoError(b, os.WriteFile(properties, fmt.Appendf(nil, mirrorMakerProperties, kafka.Addr, target.Addr), 0o600))
+		require.NoError(
+			b,
+			os.WriteFile(properties, fmt.Appendf(nil, mirrorMakerProperties, kafka.Addr, target.Addr), 0o600),
+		)
 		// The tests' flags make Java start quickly and run slowly. These are the flags of MirrorMaker's script.
 		arguments := mirrorMaker[slices.Index(mirrorMaker, "-cp"):]
 		java := exec.CommandContext(b.Context(), kit.Tool(b, "java"),

@@ -28,7 +28,9 @@ func TestKeepingAYear(t *testing.T) {
 	april := march.AddDate(0, 0, 31)
 	dates := strings.NewReplacer("2026-03-01", march.Format(time.DateOnly), "2026-04-01", april.Format(time.DateOnly))
 	follow := func(heading string) string {
-		return p.run("export STRANDLINE_COMMAND_CONFIG=new.properties\n" + dates.Replace(p.codeLines(heading, "strandline ")))
+		return p.run(
+			"export STRANDLINE_COMMAND_CONFIG=new.properties\n" + dates.Replace(p.codeLines(heading, "strandline ")),
+		)
 	}
 	line := func(at time.Time, key, value string) string {
 		return fmt.Sprintf(`{"partition": 0, "timestamp": %d, "key": %q, "value": %q}`+"\n", at.UnixMilli(), key, value)
@@ -36,13 +38,20 @@ func TestKeepingAYear(t *testing.T) {
 	values := func(topic string) string { return archive.command("", "consume", topic, "--exit-at-end") }
 
 	kafka.command("", "topic", "create", "orders", "--partitions", "2", "--config", "retention.ms=200d")
-	kafka.command(line(march.Add(-time.Millisecond), "user-7", "february")+line(march, "user-7", "march")+
-		line(march, "user-8", "another")+line(april, "user-7", "april")+line(april.Add(-time.Millisecond), "user-7", "late"),
-		"produce", "orders", "--input", "json")
+	records := line(march.Add(-time.Millisecond), "user-7", "february") +
+		line(march, "user-7", "march") +
+		line(march, "user-8", "another") +
+		line(april, "user-7", "april") +
+		line(april.Add(-time.Millisecond), "user-7", "late")
+	kafka.command(records, "produce", "orders", "--input", "json")
 	follow("1. Start the archive")
 	kit.AwaitMirrored(t, kafka.writer, archive.writer, "orders", mirrorcheck.Options{})
 	checked := follow("2. Check it")
-	require.Contains(t, checked, "these topics have their own retention, and keep records that the source deletes: orders")
+	require.Contains(
+		t,
+		checked,
+		"these topics have their own retention, and keep records that the source deletes: orders",
+	)
 	require.Contains(t, checked, march.Add(-time.Millisecond).Format(time.RFC3339))
 
 	kafka.command("", "topic", "trim", "orders", "--before", "end", "--execute")
@@ -61,7 +70,11 @@ func TestKeepingAYear(t *testing.T) {
 
 	follow("5. Erase")
 	require.Equal(t, "april\nlate\ntoday\n", values("orders"))
-	require.ErrorIs(t, archive.client().ProduceSync(t.Context(), kgo.StringRecord("early")).FirstErr(), kerr.PolicyViolation)
+	require.ErrorIs(
+		t,
+		archive.client().ProduceSync(t.Context(), kgo.StringRecord("early")).FirstErr(),
+		kerr.PolicyViolation,
+	)
 
 	follow("6. Promote it")
 	archive.command("promoted\n", "produce", "orders", "--partition", "0")

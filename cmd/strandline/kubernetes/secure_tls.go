@@ -63,7 +63,10 @@ func (w wish) checkTLSSecret(files security.Folder, now time.Time) error {
 			"and name the ConfigMap in security.caConfigMapName. Never use a public CA, because it would admit strangers")
 	default:
 		if err := verifyChain(pair, authorities, now); err != nil {
-			faults = append(faults, fmt.Sprintf("Its %s does not accept its certificate, so issue that again: %v", tlsAuthority, err))
+			faults = append(
+				faults,
+				fmt.Sprintf("Its %s does not accept its certificate, so issue that again: %v", tlsAuthority, err),
+			)
 		}
 	}
 	if len(faults) == 0 {
