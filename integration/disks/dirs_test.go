@@ -165,8 +165,14 @@ func TestDirectoryFailsUnderAReader(t *testing.T) {
 		"log.dirs":                  strings.Join(dirs, ","),
 		"disk.reserved.bytes":       "1000000",
 		"log.remote.storage.enable": "false",
+		// On a slow machine, a checkpoint or the check of older records could meet the error before the send.
+		"log.flush.offset.checkpoint.interval.ms":       "0",
+		"log.flush.start.offset.checkpoint.interval.ms": "0",
+		"replica.high.watermark.checkpoint.interval.ms": "3600000",
+		"fetch.verify.checksums":                        "never",
 	})
-	b.create("t", 2, nil)
+	// So could the background sync that follows each write to a sole replica.
+	b.create("t", 2, map[string]string{"flush.messages": "1"})
 	there := int32(0)
 	if dirOf(t, dirs, "t-0") != dirs[0] {
 		there = 1
