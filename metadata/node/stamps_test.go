@@ -22,6 +22,7 @@ var exemptFromClockCheck = []string{
 	// Nor do these.
 	"AllocateProducerIDs", "ChangeAccess", "CreatePartitions", "EaseHolds", "MarkRecovery", "MarkRestore", "NoteCuts",
 	"NoteDeletedGroup", "NoteSchemaID", "RaiseCounters", "RemoveDeletedTopic", "RemoveSegments", "UpdateFeatures",
+	"SetJournalState",
 	// The times of mirrors delete nothing.
 	"AlterMirror", "CopyMirrorACLs", "CreateMirror", "DeleteMirror", "NoteSkippedOffsets", "NoteSourceLeaders",
 	"PromoteMirrorTopics", "StopMirrorTopic", "SyncMirrorTopics",
