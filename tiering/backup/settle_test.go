@@ -17,13 +17,23 @@ import (
 // settling is a Journal that calls a function for Settle.
 type settling func() error
 
-func (settling) Interval() time.Duration        { return time.Second }
-func (s settling) Settle(context.Context) error { return s() }
+func (settling) Interval() time.Duration         { return time.Second }
+func (s settling) Settle(context.Context) error  { return s() }
+func (settling) SettleNow(context.Context) error { return nil }
+
+// hurrying is a Journal that calls a function for SettleNow.
+type hurrying struct{ settling }
+
+func (h hurrying) SettleNow(context.Context) error { return h.settling() }
 
 // tick runs the periodic save with a journal, and returns the stored offsets in the topic "orders".
 func (w *healingWorld) tick(settle settling) []cluster.Offset {
 	w.writer.cfg.Journal = settle
 	w.writer.saveAll(w.t.Context())
+	return w.storedInOrders()
+}
+
+func (w *healingWorld) storedInOrders() []cluster.Offset {
 	var newest ObjectName
 	found := false
 	for info, err := range w.store.List(w.t.Context(), Prefix(w.layout), "") {
@@ -49,6 +59,23 @@ func TestOffsetsAreSavedAsTheyWereBeforeTheJournalSettled(t *testing.T) {
 	require.Equal(t, []cluster.Offset{10}, w.tick(func() error { w.committed = 20; return nil }))
 	require.Equal(t, []cluster.Offset{20}, w.tick(func() error { return nil }))
 	require.Equal(t, []cluster.Offset{20}, w.tick(func() error { panic("unchanged offsets wait for nothing") }))
+}
+
+func TestUrgentSavesKeepTheOffsetsFromBeforeTheJournalSettled(t *testing.T) {
+	for _, trigger := range []saveTrigger{onTick, onChange, onFlush} {
+		w := newHealingWorld(t)
+		w.writer.cfg.Journal = hurrying{func() error { w.committed = 20; return nil }}
+		w.save(trigger)
+		require.EqualValues(t, 20, w.committed, "the journal was asked")
+		require.Equal(t, []cluster.Offset{10}, w.storedInOrders())
+	}
+}
+
+func TestAFlushSavesOffsetsWithoutAJournalThatIsStuck(t *testing.T) {
+	w := newHealingWorld(t)
+	w.writer.cfg.Journal = hurrying{func() error { return errors.New("stuck") }}
+	w.save(onFlush)
+	require.Equal(t, []cluster.Offset{10}, w.storedInOrders())
 }
 
 func TestHeldOffsetsDoNotFollowNewerOnes(t *testing.T) {
