@@ -207,7 +207,8 @@ func printRecoveryPlan(out io.Writer, p *recovery.Plan) error {
 			timeAndAgeText("last changed", p.OffsetsMs), output.Pluralize(int64(p.Groups), "group"))
 	}
 	if p.JournalMs != 0 {
-		fmt.Fprintln(w, "journal:", timeAndAgeText("the records of covered topics return up to", p.JournalMs))
+		fmt.Fprintf(w, "journal: %s, unless a warning names a gap\n",
+			timeAndAgeText("the records of covered topics return up to", p.JournalMs))
 	}
 	if len(p.Topics) > 0 {
 		fmt.Fprintln(w, "\ntopic\tpartition\taction\tlog start\tremote end\tobjects\tsize")
