@@ -185,7 +185,7 @@ func TestDevRefusesABadAttachment(t *testing.T) {
 		{[]string{"--attach", empty}, 2, "--attach goes with --dev"},
 		{[]string{"--dev", "--topic", "orders"}, 2, "--topic goes with"},
 		{[]string{"--dev", "--attach", ""}, 2, "--attach is empty"},
-		{[]string{"--dev", "--attach", empty, "--as-of", "yesterday"}, 2, "want a time"},
+		{[]string{"--dev", "--attach", empty, "--as-of", "yesterday"}, 2, "want a date"},
 		{[]string{"--dev", "--attach", empty}, 1, "no cluster's tier"},
 	} {
 		s, tmp := newDev(t)

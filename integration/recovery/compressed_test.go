@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -28,7 +29,7 @@ func mixedSite(t *testing.T, store map[string]string) *site {
 	s.fill("t", 1, 3, "plain")
 	s.flush("t")
 	s.run("topic", "alter", "t", "--config", zstdOn)
-	s.fill("t", 1, 3, "compressed")
+	s.fill("t", 1, 3, strings.Repeat("compressed", 60)) // the saving must exceed the indexes and footers
 	s.flush("t")
 	s.run("topic", "alter", "t", "--config", zstdOff)
 	s.flush("t")
