@@ -198,6 +198,9 @@ func (r *run) auditRecovered(stored []history.Event, recorder *history.Recorder)
 			all.Kind, all.Partition, ends[p] = history.Recovered, p.name, all.End
 			own := stored[slices.IndexFunc(stored, func(e history.Event) bool { return e.Partition == p.name })]
 			for n := len(all.Records) - 1; n >= 0 && r.plan.isAddedMarker(all.Records[n], own); n-- {
+				if all.Records[n].Offset != all.End-1 { // aborted records lay behind it, which a whole log leaves out
+					break
+				}
 				all.Records, all.End = all.Records[:n], all.Records[n].Offset
 			}
 			recorder.Add(all)
