@@ -1,6 +1,9 @@
 package history
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // Object is a segment's object in the list of a manifest or a catalog.
 type Object struct {
@@ -155,7 +158,22 @@ func (a *attachment) neverCommits(txn int32) bool {
 }
 
 func (a *attachment) isCommitted(r Record) bool {
-	return a.ledger.counts(r) || (r.Marker == "" && a.shown[r.Txn])
+	return (a.ledger.counts(r) && !a.isAbortedByRecovery(r)) || (r.Marker == "" && a.shown[r.Txn])
+}
+
+// isAbortedByRecovery reports whether a later leader epoch has aborted a record's transaction. A recovery of the source
+// does that if the journal ends before the commit marker, whatever the producer was told.
+func (a *attachment) isAbortedByRecovery(r Record) bool {
+	for offset := r.Offset + 1; r.Txn != 0; offset++ {
+		at, listed := a.offsets[offset]
+		if !listed {
+			break
+		}
+		if next := at.record; next != nil && next.Marker != "" && next.ProducerID == r.ProducerID {
+			return next.Epoch > r.Epoch && strings.HasPrefix(next.Marker, "ABORT")
+		}
+	}
+	return false
 }
 
 // AttachWork counts the changes that followed partitions have taken from their source.
