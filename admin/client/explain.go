@@ -64,8 +64,7 @@ func DescribeError(err error) string {
 			dns.Name,
 		)
 	}
-	var k *kerr.Error
-	if errors.As(err, &k) {
+	if k, ok := errors.AsType[*kerr.Error](err); ok {
 		// Make sure that the message contains the Kafka error name, without repeating it.
 		text := strings.Replace(err.Error(), kerr.KafkaStorageError.Description, storageErrorText, 1)
 		if text == k.Error() || text == "" {

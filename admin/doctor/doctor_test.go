@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -73,9 +74,7 @@ type change = func(*Facts)
 func on(nodes ids, pairs ...string) change {
 	return func(f *Facts) {
 		for _, id := range nodes {
-			for key, value := range keysOf(pairs) {
-				f.Nodes[id-1].Config.Static[key] = value
-			}
+			maps.Copy(f.Nodes[id-1].Config.Static, keysOf(pairs))
 		}
 	}
 }

@@ -30,7 +30,7 @@ func ParseTopicPartitions(values []string) (kadm.TopicsSet, error) {
 		if partitions, before := set[topic]; before && len(partitions) == 0 {
 			return nil, usage.Errorf("--topic %s: named before with all of its partitions", v)
 		}
-		for _, p := range strings.Split(list, ",") {
+		for p := range strings.SplitSeq(list, ",") {
 			n, err := strconv.ParseInt(strings.TrimSpace(p), 10, 32)
 			if err != nil || n < 0 {
 				return nil, usage.Errorf("--topic %s: want TOPIC, or TOPIC:0,1", v)

@@ -205,7 +205,7 @@ func (q *diskFullQueue) refuseAll() {
 func (q *diskFullQueue) refuseAllLocked() {
 	for i := range q.batches {
 		b := &q.batches[i]
-		b.result().ErrorCode, b.result().ErrorMessage = codeNotEnoughReplicas, kmsg.StringPtr(b.cause.Error())
+		b.result().ErrorCode, b.result().ErrorMessage = codeNotEnoughReplicas, new(b.cause.Error())
 		b.produce.noteIfRefused(b.at, b.records)
 	}
 	q.clearLocked()

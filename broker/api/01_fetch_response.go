@@ -3,6 +3,7 @@ package api
 import (
 	"encoding/binary"
 	"errors"
+	"slices"
 
 	"strandline/broker/bucket/traffic"
 	"strandline/broker/partition"
@@ -226,10 +227,8 @@ func (e *fetchEncoder) encodeCurrentLeaderTag(p *fetchPartition) {
 	e.int32(int32(leader))
 	e.int32(int32(epoch))
 	e.uvarint(0)
-	for _, id := range e.leaderIDs {
-		if id == leader {
-			return
-		}
+	if slices.Contains(e.leaderIDs, leader) {
+		return
 	}
 	e.leaderIDs = append(e.leaderIDs, leader)
 }

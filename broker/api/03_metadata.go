@@ -80,7 +80,7 @@ func refuseTopicIDs(req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 		asked := &req.Topics[i]
 		name := asked.Topic
 		if name == nil {
-			name = kmsg.StringPtr("")
+			name = new("")
 		}
 		resp.Topics = append(resp.Topics, topicMetadataError(name, asked.TopicID, codeInvalidRequest))
 	}

@@ -199,7 +199,7 @@ func noCommittedOffset(partition int32, code int16) kmsg.OffsetFetchResponseGrou
 		Partition:   partition,
 		Offset:      int64(cluster.NoOffset),
 		LeaderEpoch: int32(cluster.NoLeaderEpoch),
-		Metadata:    kmsg.StringPtr(""),
+		Metadata:    new(""),
 		ErrorCode:   code,
 	}
 }

@@ -37,7 +37,7 @@ func (h *Handler) describeGroups(
 		case errors.Is(err, group.ErrGroupIDNotFound):
 			g.State = string(group.Dead)
 			if req.Version >= 6 {
-				g.ErrorCode, g.ErrorMessage = codeOf(err), kmsg.StringPtr(fmt.Sprintf("Group %s not found.", id))
+				g.ErrorCode, g.ErrorMessage = codeOf(err), new(fmt.Sprintf("Group %s not found.", id))
 			} else if req.IncludeAuthorizedOperations {
 				g.AuthorizedOperations = h.authorizedOperations(c, groupOperations, access.Group, id)
 			}

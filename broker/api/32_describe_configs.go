@@ -28,7 +28,7 @@ func (h *Handler) describeConfigs(
 		r := kmsg.NewDescribeConfigsResponseResource()
 		r.ResourceType, r.ResourceName = asked.ResourceType, asked.ResourceName
 		values, bad := h.configValues(c, img, asked)
-		r.ErrorCode, r.ErrorMessage = bad.code, kmsg.StringPtr("")
+		r.ErrorCode, r.ErrorMessage = bad.code, new("")
 		if bad.text != nil {
 			r.ErrorMessage = bad.text
 		}

@@ -24,7 +24,7 @@ func (h *Handler) describeQuorum(
 ) *kmsg.DescribeQuorumResponse {
 	resp := kmsg.NewPtrDescribeQuorumResponse()
 	if req.Version >= 2 {
-		resp.ErrorMessage = kmsg.StringPtr("")
+		resp.ErrorMessage = new("")
 	}
 	known := len(req.Topics) == 1 && req.Topics[0].Topic == metadataTopic &&
 		len(req.Topics[0].Partitions) == 1 && req.Topics[0].Partitions[0].Partition == 0

@@ -34,7 +34,7 @@ func (h *Handler) updateFeatures(
 	}
 	for i := range req.FeatureUpdates {
 		r := kmsg.NewUpdateFeaturesResponseResult()
-		r.Feature, r.ErrorMessage = req.FeatureUpdates[i].Feature, kmsg.StringPtr("NONE")
+		r.Feature, r.ErrorMessage = req.FeatureUpdates[i].Feature, new("NONE")
 		resp.Results = append(resp.Results, r)
 	}
 	return resp

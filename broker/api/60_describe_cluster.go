@@ -28,12 +28,12 @@ func (h *Handler) describeCluster(
 	case brokerEndpoints:
 	case controllerEndpoints:
 		resp.ErrorCode = codeMismatchedEndpointType
-		resp.ErrorMessage = kmsg.StringPtr(
+		resp.ErrorMessage = new(
 			"The request was sent to an endpoint of type BROKER, but we wanted an endpoint of type CONTROLLER")
 		return resp
 	default:
 		resp.ErrorCode = codeUnsupportedEndpointType
-		resp.ErrorMessage = kmsg.StringPtr(fmt.Sprintf("Unsupported endpoint type %d", req.EndpointType))
+		resp.ErrorMessage = new(fmt.Sprintf("Unsupported endpoint type %d", req.EndpointType))
 		return resp
 	}
 	resp.ClusterID, resp.ControllerID = img.ClusterID(), h.advertisedControllerID(img, c.Listener)

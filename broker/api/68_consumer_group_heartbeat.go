@@ -66,10 +66,10 @@ func (h *Handler) consumerGroupHeartbeat(
 	case resp.ErrorCode != codeNone:
 		return resp
 	case req.Version >= 1 && req.MemberID == "":
-		resp.ErrorCode, resp.ErrorMessage = codeInvalidRequest, kmsg.StringPtr("MemberId can't be empty.")
+		resp.ErrorCode, resp.ErrorMessage = codeInvalidRequest, new("MemberId can't be empty.")
 		return resp
 	case req.InstanceID != nil && *req.InstanceID == "":
-		resp.ErrorCode, resp.ErrorMessage = codeInvalidRequest, kmsg.StringPtr("InstanceId can't be empty.")
+		resp.ErrorCode, resp.ErrorMessage = codeInvalidRequest, new("InstanceId can't be empty.")
 		return resp
 	}
 	if h.cfg.Authorizer != nil {

@@ -80,7 +80,7 @@ func describeConsumers(g *kmsg.ConsumerGroupDescribeResponseGroup, d consumer.De
 		out.RackID = stringOrNil(m.RackID)
 		out.MemberEpoch = m.Epoch
 		out.ClientID, out.ClientHost = m.Client.ID, m.Client.Host
-		out.SubscribedTopics, out.SubscribedTopicRegex = m.SubscribedTopics, kmsg.StringPtr(m.SubscribedRegex)
+		out.SubscribedTopics, out.SubscribedTopicRegex = m.SubscribedTopics, new(m.SubscribedRegex)
 		out.Assignment.TopicPartitions, out.TargetAssignment.TopicPartitions = namedPartitions(m.Assigned),
 			namedPartitions(m.Target)
 		out.MemberType = memberConsumer

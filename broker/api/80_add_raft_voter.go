@@ -34,7 +34,7 @@ func (h *Handler) changeVoters(
 ) (code int16, text *string) {
 	if own := h.cfg.Cluster.Image().ClusterID(); clusterID != nil && *clusterID != own {
 		return codeInconsistentClusterID,
-			kmsg.StringPtr(fmt.Sprintf("The request is meant for another cluster than %s.", own))
+			new(fmt.Sprintf("The request is meant for another cluster than %s.", own))
 	}
 	ctx, cancel := h.withTimeout(ctx, timeoutMs)
 	defer cancel()

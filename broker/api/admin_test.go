@@ -54,13 +54,13 @@ func TestApiVersions(t *testing.T) {
 	bad.ClientSoftwareName, bad.ClientSoftwareVersion = "bad name!", "1"
 	require.Equal(t, int16(42), ask[*kmsg.ApiVersionsResponse](c, bad, 3).ErrorCode)
 	bad.ClientSoftwareName = "kgo"
-	bad.ClusterID = kmsg.StringPtr("another")
+	bad.ClusterID = new("another")
 	require.Equal(t, int16(42), ask[*kmsg.ApiVersionsResponse](c, bad, 5).ErrorCode, "one without the other")
 	bad.ClusterID, bad.NodeID = nil, 1
 	require.Equal(t, int16(42), ask[*kmsg.ApiVersionsResponse](c, bad, 5).ErrorCode)
-	bad.ClusterID = kmsg.StringPtr("another")
+	bad.ClusterID = new("another")
 	require.Equal(t, int16(129), ask[*kmsg.ApiVersionsResponse](c, bad, 5).ErrorCode)
-	bad.ClusterID, bad.NodeID = kmsg.StringPtr(clusterID), 7
+	bad.ClusterID, bad.NodeID = new(clusterID), 7
 	require.Equal(t, int16(129), ask[*kmsg.ApiVersionsResponse](c, bad, 5).ErrorCode)
 	bad.NodeID = 1
 	require.Zero(t, ask[*kmsg.ApiVersionsResponse](c, bad, 5).ErrorCode)
@@ -93,7 +93,7 @@ func metadataRequest(auto bool, names ...string) *kmsg.MetadataRequest {
 	req.AllowAutoTopicCreation = auto
 	for _, n := range names {
 		topic := kmsg.NewMetadataRequestTopic()
-		topic.Topic = kmsg.StringPtr(n)
+		topic.Topic = new(n)
 		req.Topics = append(req.Topics, topic)
 	}
 	return req
@@ -153,7 +153,7 @@ func TestMetadataInEveryVersion(t *testing.T) {
 			"ids cannot be asked for yet")
 	}
 	byID.Topics = append(byID.Topics, metadataRequest(false, "u").Topics...)
-	byID.Topics[1].Topic = kmsg.StringPtr("u")
+	byID.Topics[1].Topic = new("u")
 	resp = ask[*kmsg.MetadataResponse](c, byID, 13)
 	require.Len(t, resp.Topics, 2, "where there are ids, names do not count")
 	require.Equal(t, int16(100), resp.Topics[1].ErrorCode)
@@ -183,7 +183,7 @@ func newTopic(name string, partitions int32, replicas int16, configs ...string) 
 	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, partitions, replicas
 	for i := 0; i < len(configs); i += 2 {
 		c := kmsg.NewCreateTopicsRequestTopicConfig()
-		c.Name, c.Value = configs[i], kmsg.StringPtr(configs[i+1])
+		c.Name, c.Value = configs[i], new(configs[i+1])
 		topic.Configs = append(topic.Configs, c)
 	}
 	return topic
@@ -334,7 +334,7 @@ func TestDeleteTopics(t *testing.T) {
 		req.TopicNames = names
 		for _, n := range names {
 			topic := kmsg.NewDeleteTopicsRequestTopic()
-			topic.Topic = kmsg.StringPtr(n)
+			topic.Topic = new(n)
 			req.Topics = append(req.Topics, topic)
 		}
 		return req
@@ -361,10 +361,10 @@ func TestDeleteTopics(t *testing.T) {
 	}{
 		{nil, id},
 		{nil, [16]byte{4}},
-		{kmsg.StringPtr("both"), [16]byte{4}},
+		{new("both"), [16]byte{4}},
 		{nil, [16]byte{}},
-		{kmsg.StringPtr("dup"), [16]byte{}},
-		{kmsg.StringPtr("dup"), [16]byte{}},
+		{new("dup"), [16]byte{}},
+		{new("dup"), [16]byte{}},
 	} {
 		topic := kmsg.NewDeleteTopicsRequestTopic()
 		topic.Topic, topic.TopicID = n.name, n.id
@@ -383,7 +383,7 @@ func TestDeleteTopics(t *testing.T) {
 	// One topic, named twice: by id, and by name and id.
 	id = k.topic("t", 1)
 	byID, byName := kmsg.NewDeleteTopicsRequestTopic(), kmsg.NewDeleteTopicsRequestTopic()
-	byID.TopicID, byName.Topic = id, kmsg.StringPtr("t")
+	byID.TopicID, byName.Topic = id, new("t")
 	for _, test := range []struct {
 		topics []kmsg.DeleteTopicsRequestTopic
 		name   *string
@@ -769,9 +769,9 @@ func TestInitProducerID(t *testing.T) {
 	require.Equal(t, int16(42), ask[*kmsg.InitProducerIDResponse](c, req, 5).ErrorCode)
 	req.ProducerEpoch = 3
 	require.Zero(t, ask[*kmsg.InitProducerIDResponse](c, req, 5).ErrorCode)
-	req.TransactionalID = kmsg.StringPtr("")
+	req.TransactionalID = new("")
 	require.Equal(t, int16(42), ask[*kmsg.InitProducerIDResponse](c, req, 5).ErrorCode)
-	req.TransactionalID = kmsg.StringPtr("txn")
+	req.TransactionalID = new("txn")
 	require.Equal(t, int16(16), ask[*kmsg.InitProducerIDResponse](c, req, 5).ErrorCode, "this broker coordinates no id")
 	k.mu.Lock()
 	k.refuse = request.ErrOutcomeUnknown

@@ -91,7 +91,7 @@ func TestAnOldAnswerIsBounded(t *testing.T) {
 	k := newKit(t, legacy)
 	id := doubles(k, newDouble(k, 150, 100_000), newDouble(k, 150, 100_000))
 	c := k.dial()
-	for version := int16(0); version < 4; version++ {
+	for version := range int16(4) {
 		before := k.count("strandline_converted_records_total", "down")
 		resp := ask[*kmsg.FetchResponse](c, hungry(id, 2), version)
 		bytes, records, most := 0, 0, oldAnswerBytes
@@ -179,7 +179,7 @@ func TestControlBatchesAreSkippedForOldClients(t *testing.T) {
 		ask[*kmsg.ProduceResponse](c, produceRequest(-1, "t", id, map[int32][]byte{0: batch(now(), "a", "b")}),
 			13).Topics[0].Partitions[0].ErrorCode)
 	mark(1)
-	for version := int16(0); version < 4; version++ {
+	for version := range int16(4) {
 		req := fetchRequest("t", id, 0)
 		req.Topics[0].Partitions[0].PartitionMaxBytes = 100
 		p := ask[*kmsg.FetchResponse](c, req, version).Topics[0].Partitions[0]

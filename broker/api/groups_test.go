@@ -232,7 +232,7 @@ func TestSyncGroup(t *testing.T) {
 	req.Group, req.MemberID, req.Generation = "g", "m", 3
 	req.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberID: "m", MemberAssignment: []byte("a")}}
 	require.Equal(t, int16(23), ask[*kmsg.SyncGroupResponse](c, req, 5).ErrorCode, "it must say which protocol")
-	req.ProtocolType, req.Protocol = kmsg.StringPtr("consumer"), kmsg.StringPtr("range")
+	req.ProtocolType, req.Protocol = new("consumer"), new("range")
 	k.groups.sync = group.SyncResponse{ProtocolType: "consumer", Protocol: "range", Assignment: []byte("mine")}
 	resp := ask[*kmsg.SyncGroupResponse](c, req, 5)
 	require.Equal(t, "mine", string(resp.MemberAssignment))
@@ -251,7 +251,7 @@ func TestLeaveGroup(t *testing.T) {
 	one := func(version int16) *kmsg.LeaveGroupResponse {
 		req := kmsg.NewPtrLeaveGroupRequest()
 		req.Group, req.MemberID = "g", "m"
-		req.Members = []kmsg.LeaveGroupRequestMember{{MemberID: "m", InstanceID: kmsg.StringPtr("i")}, {MemberID: "n"}}
+		req.Members = []kmsg.LeaveGroupRequestMember{{MemberID: "m", InstanceID: new("i")}, {MemberID: "n"}}
 		return ask[*kmsg.LeaveGroupResponse](c, req, version)
 	}
 	k.groups.leave = group.LeaveResponse{
@@ -282,7 +282,7 @@ func TestOffsetCommit(t *testing.T) {
 	ask1 := func(version int16) *kmsg.OffsetCommitResponse {
 		req := kmsg.NewPtrOffsetCommitRequest()
 		req.Group, req.MemberID, req.Generation, req.InstanceID, req.RetentionTimeMillis = "g", "m", 4,
-			kmsg.StringPtr("i"), 5000
+			new("i"), 5000
 		for _, topic := range []string{"nowhere", "t"} {
 			rt := kmsg.NewOffsetCommitRequestTopic()
 			rt.Topic = topic
@@ -293,7 +293,7 @@ func TestOffsetCommit(t *testing.T) {
 			}
 			for _, p := range []int32{1, 7, 0} {
 				rp := kmsg.NewOffsetCommitRequestTopicPartition()
-				rp.Partition, rp.Offset, rp.LeaderEpoch, rp.Metadata = p, int64(10+p), 2, kmsg.StringPtr("said")
+				rp.Partition, rp.Offset, rp.LeaderEpoch, rp.Metadata = p, int64(10+p), 2, new("said")
 				rt.Partitions = append(rt.Partitions, rp)
 			}
 			req.Topics = append(req.Topics, rt)
@@ -399,7 +399,7 @@ func TestOffsetFetch(t *testing.T) {
 		req := kmsg.NewPtrOffsetFetchRequest()
 		req.RequireStable = true
 		rg := kmsg.NewOffsetFetchRequestGroup()
-		rg.Group, rg.MemberID, rg.MemberEpoch = "g", kmsg.StringPtr("m"), 3
+		rg.Group, rg.MemberID, rg.MemberEpoch = "g", new("m"), 3
 		req.Group = "g"
 		for _, topic := range []string{"nowhere", "t"} {
 			if all {
@@ -646,7 +646,7 @@ func TestConsumerGroups(t *testing.T) {
 	k := newKit(t, nil)
 	c := k.dial()
 	req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-	req.Group, req.InstanceID = "g", kmsg.StringPtr("i")
+	req.Group, req.InstanceID = "g", new("i")
 	req.SubscribedTopicNames = []string{"t"}
 	require.Equal(t, int16(35), ask[*kmsg.ConsumerGroupHeartbeatResponse](c, req, 0).ErrorCode,
 		"group.version is not finalised")
@@ -674,7 +674,7 @@ func TestConsumerGroups(t *testing.T) {
 	require.Equal(t, []string{"t"}, asked.SubscribedTopics)
 
 	req.MemberID, req.RebalanceTimeoutMillis, req.Topics = "own", 9000, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-	req.SubscribedTopicNames, req.SubscribedTopicRegex, req.RackID = nil, kmsg.StringPtr("t.*"), kmsg.StringPtr("r")
+	req.SubscribedTopicNames, req.SubscribedTopicRegex, req.RackID = nil, new("t.*"), new("r")
 	k.groups.beat.HasAssignment = false
 	require.Nil(t, ask[*kmsg.ConsumerGroupHeartbeatResponse](c, req, 1).Assignment)
 	asked = k.groups.asked.(group.ConsumerHeartbeatRequest)
@@ -690,7 +690,7 @@ func TestConsumerGroups(t *testing.T) {
 	k.groups.err = group.ErrUnreleasedInstance
 	require.Equal(t, group.ErrUnreleasedInstance.Error(),
 		*ask[*kmsg.ConsumerGroupHeartbeatResponse](c, req, 1).ErrorMessage)
-	req.InstanceID = kmsg.StringPtr("")
+	req.InstanceID = new("")
 	require.Equal(t, int16(42), ask[*kmsg.ConsumerGroupHeartbeatResponse](c, req, 1).ErrorCode)
 
 	k.groups.err, k.groups.consumer = nil, consumer.Description{

@@ -488,8 +488,7 @@ func (c *client) closed() {
 	n, err := c.c.Read(make([]byte, 1))
 	require.Zero(c.t, n)
 	require.Error(c.t, err)
-	var ne net.Error
-	if errors.As(err, &ne) {
+	if ne, ok := errors.AsType[net.Error](err); ok {
 		require.False(c.t, ne.Timeout())
 	}
 }

@@ -38,7 +38,7 @@ func (r *initV6Response) AppendTo(b []byte) []byte {
 func TestTwoPhaseCommitIsRefused(t *testing.T) {
 	c := newKit(t, nil).dial()
 	id := kmsg.InitProducerIDRequest{
-		TransactionalID:          kmsg.StringPtr("id"),
+		TransactionalID:          new("id"),
 		TransactionTimeoutMillis: 1000,
 		ProducerID:               -1,
 		ProducerEpoch:            -1,

@@ -244,7 +244,7 @@ func TestOneTurnKeepsTheBoundToo(t *testing.T) {
 		close(gate)
 		synctest.Wait()
 		require.LessOrEqual(t, len(log.batches), 4)
-		for n := 0; n < 20; n++ {
+		for range 20 {
 			log.commit(-1)
 			synctest.Wait()
 			require.LessOrEqual(t, int(log.end-log.mark), 4)

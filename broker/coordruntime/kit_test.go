@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"log/slog"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -278,9 +279,7 @@ func (k *kit) seen(partitionID int32) (reader, machine map[string]string) {
 			reader[string(e.Key)] = string(e.Value)
 		}
 		compareSets(k.t, tx.Reader())
-		for key, value := range m.(*ledger).pairs {
-			machine[key] = value
-		}
+		maps.Copy(machine, m.(*ledger).pairs)
 	}))
 	synctest.Wait()
 	return reader, machine

@@ -92,7 +92,7 @@ func powerLosses(t *testing.T, seed uint64) {
 	fs := disktest.NewCrash(seed)
 	acked, asked := map[string]int{}, map[string]int{} // the highest value of a key
 	mark := cluster.NoOffset
-	for epoch := cluster.LeaderEpoch(0); epoch < 8; epoch++ {
+	for epoch := range cluster.LeaderEpoch(8) {
 		k := newKit(t, fs, func(c *Config) { c.Limits.ApplyBytes = 1 + rng.IntN(4000) })
 		p := openPartition(t, fs, "/logs/o-0", offsetsTopic(), 0, mark)
 		k.r.Host(p)

@@ -41,8 +41,7 @@ func TestRules(t *testing.T) {
 			out, err := run(f, d)
 			if err != nil {
 				out += fmt.Sprintf("error: %v\n", err)
-				var invalid *InvalidRecordError
-				if errors.As(err, &invalid) {
+				if invalid, ok := errors.AsType[*InvalidRecordError](err); ok {
 					for _, r := range invalid.Records {
 						out += fmt.Sprintf("  record %d: %s\n", r.BatchIndex, r.Message)
 					}

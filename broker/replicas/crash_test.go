@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"strings"
 	"sync"
@@ -30,12 +31,8 @@ type promises struct {
 
 func (p promises) clone() promises {
 	c := promises{map[cluster.TopicPartition]cluster.Offset{}, map[cluster.TopicPartition]cluster.Offset{}}
-	for k, v := range p.ends {
-		c.ends[k] = v
-	}
-	for k, v := range p.starts {
-		c.starts[k] = v
-	}
+	maps.Copy(c.ends, p.ends)
+	maps.Copy(c.starts, p.starts)
 	return c
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"strings"
 	"sync"
@@ -167,9 +168,7 @@ func TestMoveToldToTheController(t *testing.T) {
 		) error {
 			mu.Lock()
 			defer mu.Unlock()
-			for tp, d := range dirs {
-				told[tp] = d
-			}
+			maps.Copy(told, dirs)
 			return nil
 		}
 		n.activate()

@@ -102,8 +102,7 @@ func (m *Metrics) requestMemory() float64 {
 // counter of limit hits.
 func register(reg prometheus.Registerer, c *prometheus.CounterVec) *prometheus.CounterVec {
 	err := reg.Register(c)
-	var already prometheus.AlreadyRegisteredError
-	if errors.As(err, &already) {
+	if already, ok := errors.AsType[prometheus.AlreadyRegisteredError](err); ok {
 		if existing, ok := already.ExistingCollector.(*prometheus.CounterVec); ok {
 			return existing
 		}

@@ -187,12 +187,10 @@ func (s *Server) DisconnectAll() {
 
 // spawn runs fn in a goroutine that Close waits for.
 func (s *Server) spawn(name string, fn func()) {
-	s.wg.Add(1)
-	go func() {
-		defer s.wg.Done()
+	s.wg.Go(func() {
 		pprof.SetGoroutineLabels(pprof.WithLabels(context.Background(), pprof.Labels("server", name)))
 		fn()
-	}()
+	})
 }
 
 func (s *Server) accept(l *listener) {

@@ -55,7 +55,7 @@ func TestKcatByTime(t *testing.T) {
 	for i := range 3 {
 		runKcat(t, s, numbered(fmt.Sprint("round", i), 40), "-P", "-t", "times", "-p", "0")
 	}
-	for _, line := range strings.Fields(runKcat(t, s, "", "-C", "-t", "times", "-e", "-q", "-f", "%T\n")) {
+	for line := range strings.FieldsSeq(runKcat(t, s, "", "-C", "-t", "times", "-e", "-q", "-f", "%T\n")) {
 		ts, err := strconv.ParseInt(line, 10, 64)
 		require.NoError(t, err)
 		stamps = append(stamps, ts)

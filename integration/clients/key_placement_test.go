@@ -65,7 +65,7 @@ func TestTombstonesFollowEachClientsKeys(t *testing.T) {
 			out, stderr, code := c.Node(3).CLI("", "consume", name, "--exit-at-end", "-f", `%p:%k\n`)
 			require.Zero(t, code, stderr)
 			records := map[string]int{}
-			for _, place := range strings.Fields(out) {
+			for place := range strings.FieldsSeq(out) {
 				records[place]++
 			}
 			require.Len(t, records, len(keys))

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"strconv"
@@ -64,9 +65,7 @@ func startProcess(t *testing.T, name string, args ...string) driver {
 
 func (p *process) call(op string, args map[string]any, answer any) error {
 	all := map[string]any{"op": op}
-	for k, v := range args {
-		all[k] = v
-	}
+	maps.Copy(all, args)
 	line, err := json.Marshal(all)
 	if err != nil {
 		return err

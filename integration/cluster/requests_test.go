@@ -161,7 +161,7 @@ func TestProducesOverlapWhileAFollowerIsAway(t *testing.T) {
 	limit := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: "1",
 		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{
-			Name: "max.connections.per.ip", Value: kmsg.StringPtr("1"),
+			Name: "max.connections.per.ip", Value: new("1"),
 		}},
 	}}}
 	require.Zero(t, conn.Call(limit).(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode)

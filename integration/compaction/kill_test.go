@@ -2,6 +2,7 @@ package compaction
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -82,9 +83,7 @@ func TestKilledWhileCompacting(t *testing.T) {
 					return
 				}
 				doubtful[topic] = map[string]string{}
-				for k, v := range wrote {
-					last[topic][k] = v
-				}
+				maps.Copy(last[topic], wrote)
 			}
 		})
 		if paused == "" {
@@ -153,9 +152,7 @@ func compare(t *testing.T, a at, topic string, last, doubtful map[string]string,
 		arrived = arrived && got[k] == v
 	}
 	if arrived {
-		for k, v := range doubtful {
-			last[k] = v
-		}
+		maps.Copy(last, doubtful)
 	}
 	for k, v := range last {
 		require.Equal(t, v, got[k], "%s after kill %d: key %s", topic, kill, k)

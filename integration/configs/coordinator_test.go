@@ -40,7 +40,7 @@ var coordinatorRows = map[string]func(t *testing.T){
 	"transaction.remove.expired.transaction.cleanup.interval.ms": idExpires,
 	"transaction.state.log.num.partitions": func(t *testing.T) {
 		n := coordinating(t, "transaction.state.log.num.partitions=3")
-		req := &kmsg.MetadataRequest{Version: 9, Topics: []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr(stateTopic)}}}
+		req := &kmsg.MetadataRequest{Version: 9, Topics: []kmsg.MetadataRequestTopic{{Topic: new(stateTopic)}}}
 		require.Len(t, ask[*kmsg.MetadataResponse](n, req).Topics[0].Partitions, 3)
 	},
 	"transaction.state.log.replication.factor": func(t *testing.T) {
@@ -95,7 +95,7 @@ func (ru *running) findTxnCoordinator() int16 {
 func (ru *running) initTxn(timeoutMs int32) (resp *kmsg.InitProducerIDResponse) {
 	ru.eventually("the coordinator answers", func() bool {
 		resp = ask[*kmsg.InitProducerIDResponse](ru, &kmsg.InitProducerIDRequest{
-			TransactionalID:          kmsg.StringPtr("x"),
+			TransactionalID:          new("x"),
 			TransactionTimeoutMillis: timeoutMs,
 		})
 		return !kerr.IsRetriable(kerr.ErrorForCode(resp.ErrorCode))

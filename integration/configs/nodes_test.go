@@ -421,7 +421,7 @@ func autoCreate(n *running) int16 {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Version, req.AllowAutoTopicCreation = 12, true
 	rt := kmsg.NewMetadataRequestTopic()
-	rt.Topic = kmsg.StringPtr("auto")
+	rt.Topic = new("auto")
 	req.Topics = append(req.Topics, rt)
 	return ask[*kmsg.MetadataResponse](n, req).Topics[0].ErrorCode
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -198,11 +199,6 @@ func (r *recorded) saw(t *testing.T, what string, match func(*http.Request) bool
 	kit.Eventually(t, waitTimeout, "the store is asked with "+what, func() bool {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		for _, req := range r.requests {
-			if match(req) {
-				return true
-			}
-		}
-		return false
+		return slices.ContainsFunc(r.requests, match)
 	})
 }

@@ -256,7 +256,7 @@ func TestASearchFindsWhatThePageShows(t *testing.T) {
 	b.Reloading("#rows", `{"order":"ORD-7","name":"Müller","note":"two  spaces"}`, "می\u200cخواهم")
 	require.NotContains(t, b.Text("#rows"), "schema")
 	b.Shoot("records-shown")
-	for _, shown := range strings.Split(b.Text("#rows summary bdi"), "\n") {
+	for shown := range strings.SplitSeq(b.Text("#rows summary bdi"), "\n") {
 		b.Fill("[name=q]", shown)
 		b.Follow(".browse button")
 		b.See("#scan", "Done", "1 found")

@@ -73,7 +73,7 @@ func (t *trio) topic(name string, partitions int32) (leaders []string) {
 	defer client.Close()
 	// With a minimum of 3, a follower that leaves the ISR fails the benchmark.
 	_, err := kadm.NewClient(client).CreateTopic(t.Context(), partitions, 3,
-		map[string]*string{"min.insync.replicas": kmsg.StringPtr("3")}, name)
+		map[string]*string{"min.insync.replicas": new("3")}, name)
 	require.NoError(t, err)
 	for p := range partitions {
 		kit.Eventually(t, kit.ClusterTimeout, "the partition is led", func() bool {

@@ -193,9 +193,9 @@ func TestDamagedFilesAreMadeAgain(t *testing.T) {
 	s.MustStart()
 	cl := groupClient(t, k.addr)
 	_, err := kadm.NewClient(cl).CreateTopic(t.Context(), 4, 1, map[string]*string{
-		"cleanup.policy":         kadm.StringPtr("compact"),
-		"internal.segment.bytes": kadm.StringPtr("5000"),
-		"delete.retention.ms":    kadm.StringPtr("100"),
+		"cleanup.policy":         new("compact"),
+		"internal.segment.bytes": new("5000"),
+		"delete.retention.ms":    new("100"),
 	}, keptTopic)
 	cl.Close()
 	require.NoError(t, err)

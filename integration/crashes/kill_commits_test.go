@@ -147,7 +147,7 @@ func commitOffset(
 	rt.Topic, rt.TopicID = topic.name, topic.id
 	for _, p := range partitions {
 		rp := kmsg.NewOffsetCommitRequestTopicPartition()
-		rp.Partition, rp.Offset, rp.Metadata = p, at, kmsg.StringPtr(fmt.Sprint(group, " at ", at))
+		rp.Partition, rp.Offset, rp.Metadata = p, at, new(fmt.Sprint(group, " at ", at))
 		rt.Partitions = append(rt.Partitions, rp)
 	}
 	req.Topics = append(req.Topics, rt)

@@ -192,7 +192,7 @@ func askOffset(c *kit.Raw, op offsetOp) (value int64, code int16, err error) {
 		req.Version, req.Group, req.Generation = 8, p.group, -1
 		rt := kmsg.NewOffsetCommitRequestTopic()
 		rp := kmsg.NewOffsetCommitRequestTopicPartition()
-		rp.Partition, rp.Offset, rp.Metadata = p.partition, op.value, kmsg.StringPtr(fmt.Sprint(op.value))
+		rp.Partition, rp.Offset, rp.Metadata = p.partition, op.value, new(fmt.Sprint(op.value))
 		rt.Topic, rt.Partitions = p.topic, append(rt.Partitions, rp)
 		req.Topics = append(req.Topics, rt)
 		resp, err := c.Try(req)

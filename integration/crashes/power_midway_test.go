@@ -3,6 +3,7 @@ package crashes
 import (
 	"bytes"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"sync"
 	"testing"
@@ -41,9 +42,7 @@ func newMidwayDisk(inner *disktest.Crash, rng *rand.Rand, odds int) *midwayDisk 
 		defer m.mu.Unlock()
 		if op.Kind.Mutates() && m.rng.IntN(m.odds) == 0 {
 			acked := map[string]int{}
-			for k, v := range m.acked {
-				acked[k] = v
-			}
+			maps.Copy(acked, m.acked)
 			m.clones = append(m.clones, midwayClone{op, m.crash.Clone(m.rng), acked})
 		}
 		return nil

@@ -25,8 +25,8 @@ func createPlain(t *testing.T, addr, topic string, config map[string]string) {
 	require.NoError(t, err)
 	defer cl.Close()
 	all := map[string]*string{
-		"internal.segment.bytes": kadm.StringPtr("20000"),
-		"remote.storage.enable":  kadm.StringPtr("false"),
+		"internal.segment.bytes": new("20000"),
+		"remote.storage.enable":  new("false"),
 	}
 	for k, v := range config {
 		all[k] = &v

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"path/filepath"
 	"testing"
@@ -231,8 +232,6 @@ func on(fs string, set map[string]string) map[string]string {
 		"log.initial.task.delay.ms":           "200",
 		"remote.log.manager.task.interval.ms": "200",
 	}
-	for k, v := range set {
-		all[k] = v
-	}
+	maps.Copy(all, set)
 	return all
 }

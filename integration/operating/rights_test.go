@@ -72,7 +72,7 @@ func TestWhatTheTierShowsAndStores(t *testing.T) {
 	require.Regexp(t, `audit\W+verify.*CN=viewer.*bytes_per_second\W+52428800`, logs)
 
 	admin.run("topic delete payroll")
-	id := strings.Split(strings.Split(admin.run("tier recover --topic payroll -o json"), `"id":"`)[1], `"`)[0]
+	id, _, _ := strings.Cut(strings.Split(admin.run("tier recover --topic payroll -o json"), `"id":"`)[1], `"`)
 	for _, caller := range []desk{viewer, operator} {
 		require.NotContains(t, caller.run("tier recover -o json --topic="+id), "payroll")
 		require.Contains(t, caller.run("tier recover --topic="+id), "covers topics that you may not describe (topics: 1)")

@@ -341,9 +341,7 @@ func TestStoreThatRefusesAtStart(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			all := m.Properties("x")
-			for k, v := range set {
-				all[k] = v
-			}
+			maps.Copy(all, set)
 			all["remote.store.request.timeout.ms"] = "2000"
 			s := kit.Start(t, all)
 			kit.Eventually(t, 20*time.Second, "degraded is said", func() bool {

@@ -3,6 +3,7 @@ package process
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/http"
 	"path/filepath"
 	"strconv"
@@ -206,7 +207,7 @@ func TestTermDuringUploads(t *testing.T) {
 	proxy := kit.StartProxy(t, m.Addr)
 	props := m.Properties("stop")
 	props["remote.store.endpoint"] = "http://" + proxy.Addr
-	for k, v := range map[string]string{
+	maps.Copy(props, map[string]string{
 		"log.segment.bytes":                   "1048576",
 		"log.local.retention.bytes":           "1048576",
 		"remote.log.manager.task.interval.ms": "100",
@@ -216,9 +217,7 @@ func TestTermDuringUploads(t *testing.T) {
 		"remote.upload.deadline.ms":           "5000",
 		"remote.object.delete.delay.ms":       "500",
 		"remote.recovery.window.ms":           "0",
-	} {
-		props[k] = v
-	}
+	})
 	s := kit.Start(t, props)
 	var slow atomic.Int64
 	proxy.Set(func(r *http.Request) kit.Fault {

@@ -231,7 +231,7 @@ func refusedChanges(t *testing.T, addr string) {
 		"ratio above 1":     {ofTopic, topic, one(set("min.cleanable.dirty.ratio", "1.5")), kerr.InvalidConfig},
 		"unknown codec":     {ofTopic, topic, one(set("compression.type", "rar")), kerr.InvalidConfig},
 		"unknown time type": {ofTopic, topic, one(set("message.timestamp.type", "Never")), kerr.InvalidConfig},
-		"unknown operation": {ofTopic, topic, one(change("retention.ms", 9, kmsg.StringPtr("1"))), kerr.InvalidRequest},
+		"unknown operation": {ofTopic, topic, one(change("retention.ms", 9, new("1"))), kerr.InvalidRequest},
 		"a key twice": {
 			ofTopic, topic, append(one(set("retention.ms", "1")), set("retention.ms", "2")), kerr.InvalidRequest,
 		},

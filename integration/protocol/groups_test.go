@@ -261,7 +261,7 @@ func TestParkedMembersDoNotHoldUpAStop(t *testing.T) {
 	id := w.group()
 	m := w.member(id, topic)
 	parked := kit.Dial(t, s.Addr)
-	join := joining(id, "", kmsg.StringPtr("another"), topic)
+	join := joining(id, "", new("another"), topic)
 	parked.Send(join)
 	kit.Eventually(t, 20*time.Second, "a join waits for the other member's", func() bool {
 		g := ask[*kmsg.DescribeGroupsResponse](w.c, &kmsg.DescribeGroupsRequest{Version: 5, Groups: []string{id}}).Groups[0]

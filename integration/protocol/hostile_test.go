@@ -2,6 +2,7 @@ package protocol
 
 import (
 	"encoding/binary"
+	"maps"
 	"math/rand/v2"
 	"reflect"
 	"testing"
@@ -34,9 +35,7 @@ func TestHostileGroupRequests(t *testing.T) {
 		"group.max.session.timeout.ms": "2147483647",
 		"offsets.topic.num.partitions": "3",
 	}
-	for k, v := range walked {
-		set[k] = v
-	}
+	maps.Copy(set, walked)
 	s := kit.Start(t, set)
 	w := newWorld(t, s.Addr)
 	topic, tid := w.topic()

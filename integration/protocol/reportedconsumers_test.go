@@ -652,7 +652,7 @@ func (r *randomBeats) step(step int, m *randomMember) {
 		}
 		instance := req.InstanceID
 		req = hello(r.group, id, nil, r.subscription()...)
-		req.InstanceID, req.ServerAssignor = instance, kmsg.StringPtr("range") // which depends on nothing else
+		req.InstanceID, req.ServerAssignor = instance, new("range") // which depends on nothing else
 	case op < 11:
 		r.owned(req, m)
 	case op < 13:

@@ -111,7 +111,7 @@ func commitOf(
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Version, req.Group, req.MemberID, req.Generation, req.RetentionTimeMillis = version, group, member, generation, -1
 	p := kmsg.NewOffsetCommitRequestTopicPartition()
-	p.Offset, p.LeaderEpoch, p.Metadata = offset, -1, kmsg.StringPtr("m")
+	p.Offset, p.LeaderEpoch, p.Metadata = offset, -1, new("m")
 	req.Topics = []kmsg.OffsetCommitRequestTopic{{
 		Topic:      topic,
 		TopicID:    tid,
@@ -431,7 +431,7 @@ var reportedOfGroups = []reported{
 			s.join("without its instance", id, a2.MemberID, static(9, "", "t"))
 			s.join("of an id that is not its own", id, b1.MemberID, static(9, "a", "t"))
 			s.join("of an instance that is not there", id, a3.MemberID, static(9, "z", "t"))
-			s.tell("leaves for good", leaveReq(id, kmsg.LeaveGroupRequestMember{InstanceID: kmsg.StringPtr("b")}))
+			s.tell("leaves for good", leaveReq(id, kmsg.LeaveGroupRequestMember{InstanceID: new("b")}))
 			s.describe(id)
 		},
 	},
@@ -585,7 +585,7 @@ var reportedOfGroups = []reported{
 			s.tell("nobody commits, of a generation", commitOf(7, id, "", a.Generation, topic, tid, 7))
 			s.tell("a stranger commits of no generation", commitOf(7, id, "stranger", -1, topic, tid, 8))
 			fenced := commitOf(7, id, a.MemberID, a.Generation, topic, tid, 9)
-			fenced.InstanceID = kmsg.StringPtr("none")
+			fenced.InstanceID = new("none")
 			s.tell("a commits as an instance that is not there", fenced)
 			s.all(id)
 			a = s.join("a again", id, a.MemberID, nil)
@@ -646,7 +646,7 @@ var reportedOfGroups = []reported{
 		bad := mixed.Topics[0].Partitions[0]
 		bad.Partition = 9
 		long := mixed.Topics[0].Partitions[0]
-		long.Partition, long.Metadata = 1, kmsg.StringPtr(string(make([]byte, 101)))
+		long.Partition, long.Metadata = 1, new(string(make([]byte, 101)))
 		negative := mixed.Topics[0].Partitions[0]
 		negative.Partition = -1
 		mixed.Topics[0].Partitions = append(mixed.Topics[0].Partitions, bad, long, negative)
@@ -662,9 +662,9 @@ var reportedOfGroups = []reported{
 		mixed.Topics = append(mixed.Topics, kmsg.OffsetCommitRequestTopic{Partitions: mixed.Topics[0].Partitions[:1]})
 		s.tell("and by no id", mixed)
 		exact := commitOf(8, id, "", -1, topic, tid, 21)
-		exact.Topics[0].Partitions[0].Metadata = kmsg.StringPtr(string(make([]byte, 100)))
+		exact.Topics[0].Partitions[0].Metadata = new(string(make([]byte, 100)))
 		s.tell("as much metadata as may be", exact)
-		exact.Topics[0].Partitions[0].Metadata = kmsg.StringPtr(
+		exact.Topics[0].Partitions[0].Metadata = new(
 			"ééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééé")
 		s.tell("metadata of two bytes a letter", exact)
 	}},
@@ -707,7 +707,7 @@ var reportedOfGroups = []reported{
 				fetch("a topic that is not there", version, of(a, none, t(0)))
 				fetch("of no partitions", version, of(a, t()))
 				m := of(a, t(0))
-				m.MemberID, m.MemberEpoch = kmsg.StringPtr("m"), 4
+				m.MemberID, m.MemberEpoch = new("m"), 4
 				fetch("of a member of a simple group", version, m)
 			}
 			s.tell("older, of no group", &kmsg.OffsetFetchRequest{Version: 7})
@@ -737,7 +737,7 @@ var reportedOfGroups = []reported{
 				ask[*kmsg.OffsetCommitResponse](s.c, commitOf(8, id, "", -1, topic, tid, 4)).Topics[0].Partitions[0].ErrorCode)
 			s.note("offsets: %d", len(s.offsets(id).Topics))
 			a := ask[*kmsg.JoinGroupResponse](s.c,
-				joinReq(id, "", func(r *kmsg.JoinGroupRequest) { r.Version = 6; r.InstanceID = kmsg.StringPtr("i") }))
+				joinReq(id, "", func(r *kmsg.JoinGroupRequest) { r.Version = 6; r.InstanceID = new("i") }))
 			s.note("join: %d", a.ErrorCode)
 			if a.ErrorCode == 0 {
 				s.note("sync: %d", ask[*kmsg.SyncGroupResponse](s.c, syncReq(id, a, a.MemberID)).ErrorCode)
@@ -746,7 +746,7 @@ var reportedOfGroups = []reported{
 				&kmsg.DescribeGroupsRequest{Version: 5, Groups: []string{id}}).Groups[0]
 			s.note("described: %d %s %d %t", d.ErrorCode, d.State, len(d.Members), d.Group == id)
 			_ = ask[*kmsg.LeaveGroupResponse](s.c,
-				leaveReq(id, kmsg.LeaveGroupRequestMember{InstanceID: kmsg.StringPtr("i")}))
+				leaveReq(id, kmsg.LeaveGroupRequestMember{InstanceID: new("i")}))
 			s.note("deleted: %d", ask[*kmsg.DeleteGroupsResponse](s.c,
 				&kmsg.DeleteGroupsRequest{Version: 2, Groups: []string{id}}).Groups[0].ErrorCode)
 		}
@@ -879,7 +879,7 @@ var reportedOfGroups = []reported{
 		s.note("records deleted: %d", ask[*kmsg.DeleteRecordsResponse](s.c, del).Topics[0].Partitions[0].ErrorCode)
 		meta := kmsg.NewPtrMetadataRequest()
 		meta.Version = 9
-		meta.Topics = []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr("__consumer_offsets")}}
+		meta.Topics = []kmsg.MetadataRequestTopic{{Topic: new("__consumer_offsets")}}
 		m := ask[*kmsg.MetadataResponse](s.c, meta).Topics[0]
 		s.note("metadata: %d internal %t", m.ErrorCode, m.IsInternal)
 	}},

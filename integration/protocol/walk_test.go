@@ -403,7 +403,7 @@ func (w *world) normalise(v reflect.Value) {
 				f.SetZero()
 			case name == "ErrorMessage" || name == "Documentation":
 				if !f.IsNil() && f.Elem().String() != "" {
-					f.Set(reflect.ValueOf(kmsg.StringPtr("said")))
+					f.Set(reflect.ValueOf(new("said")))
 				}
 			case name == "RecordBatches":
 				f.SetBytes(fmt.Append(nil, readable(w.t, f.Bytes())))

@@ -197,7 +197,7 @@ var createTopicsRow = walkRow{scenarios: []scenario{
 	{
 		name: "a value that cannot be", after: notCreated,
 		ask: creating(func(_ *world, _ *kmsg.CreateTopicsRequest, t *kmsg.CreateTopicsRequestTopic) {
-			t.Configs[0].Value = kmsg.StringPtr("soon")
+			t.Configs[0].Value = new("soon")
 		}),
 	},
 	{
@@ -678,7 +678,7 @@ var unregisterRow = walkRow{scenarios: []scenario{
 var addVoterRow = walkRow{scenarios: []scenario{
 	{name: "of another cluster", ask: func(*world, int16) kmsg.Request {
 		req := kmsg.NewPtrAddRaftVoterRequest()
-		req.ClusterID, req.VoterID, req.VoterDirectoryID = kmsg.StringPtr("elsewhere"), 77, [16]byte{7}
+		req.ClusterID, req.VoterID, req.VoterDirectoryID = new("elsewhere"), 77, [16]byte{7}
 		req.Listeners = []kmsg.AddRaftVoterRequestListener{{Name: "CONTROLLER", Host: "localhost", Port: 1}}
 		return req
 	}},
@@ -687,7 +687,7 @@ var addVoterRow = walkRow{scenarios: []scenario{
 var removeVoterRow = walkRow{scenarios: []scenario{
 	{name: "of another cluster", ask: func(*world, int16) kmsg.Request {
 		return &kmsg.RemoveRaftVoterRequest{
-			ClusterID:        kmsg.StringPtr("elsewhere"),
+			ClusterID:        new("elsewhere"),
 			VoterID:          77,
 			VoterDirectoryID: [16]byte{7},
 		}

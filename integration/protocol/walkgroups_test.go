@@ -39,7 +39,7 @@ func joining(id, member string, instance *string, topics ...string) *kmsg.JoinGr
 	req := kmsg.NewPtrJoinGroupRequest()
 	req.Version = 9
 	req.Group, req.MemberID, req.InstanceID, req.ProtocolType = id, member, instance, "consumer"
-	req.SessionTimeoutMillis, req.RebalanceTimeoutMillis, req.Reason = 30_000, 40_000, kmsg.StringPtr("a walk")
+	req.SessionTimeoutMillis, req.RebalanceTimeoutMillis, req.Reason = 30_000, 40_000, new("a walk")
 	meta := kmsg.NewConsumerMemberMetadata()
 	meta.Topics = topics
 	req.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: meta.AppendTo(nil)}}
@@ -63,7 +63,7 @@ func syncing(version int16, id string, m membership, protocol string) *kmsg.Sync
 	req := kmsg.NewPtrSyncGroupRequest()
 	req.Version = version
 	req.Group, req.MemberID, req.Generation, req.InstanceID = id, m.id, m.generation, staticID(m)
-	req.ProtocolType, req.Protocol = kmsg.StringPtr("consumer"), &protocol
+	req.ProtocolType, req.Protocol = new("consumer"), &protocol
 	req.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberID: m.id, MemberAssignment: []byte("assigned")}}
 	return req
 }
@@ -288,12 +288,12 @@ var joinGroupRow = walkRow{scenarios: []scenario{
 		ask: func(w *world, _ int16) kmsg.Request { return joining(w.group(), "", nil, "t") },
 	},
 	{name: "a static one", from: 5, ask: func(w *world, _ int16) kmsg.Request {
-		return joining(w.group(), "", kmsg.StringPtr("instance"), "t")
+		return joining(w.group(), "", new("instance"), "t")
 	}},
 	{name: "the leader again", from: 5, alone: true, ask: func(w *world, _ int16) kmsg.Request {
 		id := w.group()
 		w.member(id, "t")
-		return joining(id, "", kmsg.StringPtr("instance"), "t")
+		return joining(id, "", new("instance"), "t")
 	}},
 	{name: "a stranger", ask: func(w *world, _ int16) kmsg.Request {
 		id := w.group()
@@ -307,7 +307,7 @@ var joinGroupRow = walkRow{scenarios: []scenario{
 	{name: "a fenced instance", from: 5, ask: func(w *world, _ int16) kmsg.Request {
 		id := w.group()
 		w.member(id, "t")
-		return joining(id, "another", kmsg.StringPtr("instance"), "t")
+		return joining(id, "another", new("instance"), "t")
 	}},
 	{name: "of another kind", ask: func(w *world, _ int16) kmsg.Request {
 		id := w.group()
@@ -379,7 +379,7 @@ func leaving(change func(id *string, m *membership)) func(*world, int16) kmsg.Re
 		req.Members = []kmsg.LeaveGroupRequestMember{{
 			MemberID:   m.id,
 			InstanceID: staticID(m),
-			Reason:     kmsg.StringPtr("a walk"),
+			Reason:     new("a walk"),
 		}}
 		return req
 	}
@@ -424,11 +424,11 @@ var syncGroupRow = walkRow{scenarios: []scenario{
 	{name: "of a fenced instance", from: 3, ask: syncingAfter(func(r *kmsg.SyncGroupRequest) { r.MemberID = "another" })},
 	{
 		name: "of another protocol", from: 5,
-		ask: syncingAfter(func(r *kmsg.SyncGroupRequest) { r.Protocol = kmsg.StringPtr("sticky") }),
+		ask: syncingAfter(func(r *kmsg.SyncGroupRequest) { r.Protocol = new("sticky") }),
 	},
 	{
 		name: "of another kind", from: 5,
-		ask: syncingAfter(func(r *kmsg.SyncGroupRequest) { r.ProtocolType = kmsg.StringPtr("connect") }),
+		ask: syncingAfter(func(r *kmsg.SyncGroupRequest) { r.ProtocolType = new("connect") }),
 	},
 	{name: "without a protocol", from: 5, ask: syncingAfter(func(r *kmsg.SyncGroupRequest) { r.Protocol = nil })},
 	{name: "in no such group", ask: syncingAfter(func(r *kmsg.SyncGroupRequest) { r.Group += "-not" })},
@@ -543,7 +543,7 @@ func beating(id, member string, epoch int32, topics ...string) *kmsg.ConsumerGro
 	req.Version = 1
 	req.Group, req.MemberID, req.MemberEpoch, req.RebalanceTimeoutMillis = id, member, epoch, 45_000
 	req.SubscribedTopicNames = topics
-	req.RackID, req.ServerAssignor = kmsg.StringPtr("rack"), kmsg.StringPtr("range")
+	req.RackID, req.ServerAssignor = new("rack"), new("range")
 	req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	return req
 }
@@ -566,7 +566,7 @@ func consumerBeat(change func(w *world, r *kmsg.ConsumerGroupHeartbeatRequest)) 
 // consumerBeatAfter has a member join first, and the change made to its next heartbeat.
 func consumerBeatAfter(change func(w *world, r *kmsg.ConsumerGroupHeartbeatRequest)) func(*world, int16) kmsg.Request {
 	return consumerBeat(func(w *world, r *kmsg.ConsumerGroupHeartbeatRequest) {
-		r.InstanceID = kmsg.StringPtr("instance")
+		r.InstanceID = new("instance")
 		same(w.t, nil, ask[*kmsg.ConsumerGroupHeartbeatResponse](w.c, r).ErrorCode)
 		r.MemberEpoch = 1
 		change(w, r)
@@ -578,11 +578,11 @@ var consumerHeartbeatRow = walkRow{scenarios: []scenario{
 	{
 		name: "by a regular expression", from: 1, mean: someAssignment,
 		ask: consumerBeat(func(w *world, r *kmsg.ConsumerGroupHeartbeatRequest) {
-			r.SubscribedTopicNames, r.SubscribedTopicRegex = nil, kmsg.StringPtr(w.names[0])
+			r.SubscribedTopicNames, r.SubscribedTopicRegex = nil, new(w.names[0])
 		}),
 	},
 	{name: "by no regular expression", from: 1, ask: consumerBeat(func(_ *world, r *kmsg.ConsumerGroupHeartbeatRequest) {
-		r.SubscribedTopicRegex = kmsg.StringPtr("(")
+		r.SubscribedTopicRegex = new("(")
 	})},
 	{
 		name: "the next", mean: someAssignment,
@@ -618,7 +618,7 @@ var consumerHeartbeatRow = walkRow{scenarios: []scenario{
 	},
 	{
 		name: "no such assignor", ask: consumerBeat(func(_ *world, r *kmsg.ConsumerGroupHeartbeatRequest) {
-			r.ServerAssignor = kmsg.StringPtr("odd")
+			r.ServerAssignor = new("odd")
 		}),
 	},
 	{name: "with partitions already", ask: consumerBeat(func(w *world, r *kmsg.ConsumerGroupHeartbeatRequest) {
@@ -636,7 +636,7 @@ var consumerHeartbeatRow = walkRow{scenarios: []scenario{
 	{
 		name: "to a classic group with other members", mean: someAssignment,
 		ask: consumerBeat(func(w *world, r *kmsg.ConsumerGroupHeartbeatRequest) {
-			req := joining(r.Group, "", kmsg.StringPtr("instance"), w.names[0])
+			req := joining(r.Group, "", new("instance"), w.names[0])
 			req.ProtocolType = "connect"
 			same(w.t, nil, ask[*kmsg.JoinGroupResponse](w.c, req).ErrorCode)
 		}),
@@ -654,7 +654,7 @@ func describingConsumers(made func(w *world, id string)) func(*world, int16) kms
 var consumerDescribeRow = walkRow{scenarios: []scenario{
 	{name: "one with a member", ask: describingConsumers(func(w *world, id string) {
 		req := beating(id, "member", 0, "no-such-topic")
-		req.InstanceID = kmsg.StringPtr("instance")
+		req.InstanceID = new("instance")
 		same(w.t, nil, ask[*kmsg.ConsumerGroupHeartbeatResponse](w.c, req).ErrorCode)
 	})},
 	{name: "an empty one", ask: describingConsumers(func(w *world, id string) {

@@ -189,7 +189,7 @@ var produceRow = walkRow{scenarios: []scenario{
 	{name: "a transactional id and no transaction", from: 3, after: contents, ask: func(w *world, v int16) kmsg.Request {
 		name, id := w.topic()
 		req := produceTo(w, name, id, 1, writeable(v, "a"), -1)
-		req.TransactionID = kmsg.StringPtr("tx")
+		req.TransactionID = new("tx")
 		return req
 	}},
 }}
@@ -285,7 +285,7 @@ var fetchRow = walkRow{
 		{
 			name: "another cluster's id", from: 12,
 			ask: asking(1, 1, func(r *kmsg.FetchRequest, _ *kmsg.FetchRequestTopicPartition) {
-				r.ClusterID = kmsg.StringPtr("elsewhere")
+				r.ClusterID = new("elsewhere")
 			}),
 		},
 		{name: "a broker that is no replica", ask: asBroker, mean: func(_ *world, resp kmsg.Response) {
@@ -474,14 +474,14 @@ var metadataRow = walkRow{
 			r.Topics = []kmsg.MetadataRequestTopic{{TopicID: [16]byte{7, 7}}}
 		})},
 		{name: "no such topic", from: 4, ask: metadataAsking(func(w *world, r *kmsg.MetadataRequest, _ int16) {
-			r.Topics = []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr(w.name())}}
+			r.Topics = []kmsg.MetadataRequestTopic{{Topic: new(w.name())}}
 		})},
 		{name: "a name that cannot be", ask: metadataAsking(func(w *world, r *kmsg.MetadataRequest, _ int16) {
-			r.Topics = []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr("no/name")}}
+			r.Topics = []kmsg.MetadataRequestTopic{{Topic: new("no/name")}}
 		})},
 		{name: "a topic to be created", ask: metadataAsking(func(w *world, r *kmsg.MetadataRequest, _ int16) {
 			r.AllowAutoTopicCreation = true
-			r.Topics = []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr(w.name())}}
+			r.Topics = []kmsg.MetadataRequestTopic{{Topic: new(w.name())}}
 		}), mean: func(w *world, resp kmsg.Response) {
 			// On a stalled machine, the wait for the topic can end first.
 			topic := &resp.(*kmsg.MetadataResponse).Topics[0]

@@ -114,7 +114,7 @@ func (s *site) grant() (rights []string) {
 		require.NoError(s.t, c.Err)
 	}
 	altered, err := s.admin().AlterClientQuotas(s.t.Context(), []kadm.AlterClientQuotaEntry{{
-		Entity: kadm.ClientQuotaEntity{{Type: "user", Name: kadm.StringPtr("alice")}},
+		Entity: kadm.ClientQuotaEntity{{Type: "user", Name: new("alice")}},
 		Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1e6}},
 	}})
 	require.NoError(s.t, err)

@@ -61,7 +61,7 @@ func (l *load) create(configs map[string]string) {
 		topic.Topic, topic.NumPartitions, topic.ReplicationFactor = topicName(n), int32(l.size.partitions), 1
 		for k, v := range configs {
 			c := kmsg.NewCreateTopicsRequestTopicConfig()
-			c.Name, c.Value = k, kmsg.StringPtr(v)
+			c.Name, c.Value = k, new(v)
 			topic.Configs = append(topic.Configs, c)
 		}
 		req.Topics = append(req.Topics, topic)
@@ -172,7 +172,7 @@ func (l *load) metadata(topics ...string) time.Duration {
 	req.Version = 12
 	for _, name := range topics {
 		topic := kmsg.NewMetadataRequestTopic()
-		topic.Topic = kmsg.StringPtr(name)
+		topic.Topic = new(name)
 		req.Topics = append(req.Topics, topic)
 	}
 	began := time.Now()

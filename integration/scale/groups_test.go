@@ -363,7 +363,7 @@ func setFlush(t testing.TB, addr, value string) {
 	r := kmsg.NewIncrementalAlterConfigsRequestResource()
 	r.ResourceType, r.ResourceName = kmsg.ConfigResourceTypeTopic, "__consumer_offsets"
 	c := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-	c.Name, c.Op, c.Value = "flush.messages", kmsg.IncrementalAlterConfigOpSet, kmsg.StringPtr(value)
+	c.Name, c.Op, c.Value = "flush.messages", kmsg.IncrementalAlterConfigOpSet, new(value)
 	r.Configs = append(r.Configs, c)
 	req.Resources = append(req.Resources, r)
 	conn := kit.Dial(t, addr)

@@ -120,7 +120,7 @@ func TestQuotaDelaysOnTheWire(t *testing.T) {
 	automatic := &kmsg.MetadataRequest{
 		Version:                9,
 		AllowAutoTopicCreation: true,
-		Topics:                 []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr("c")}},
+		Topics:                 []kmsg.MetadataRequestTopic{{Topic: new("c")}},
 	}
 	require.Greater(t, kit.Dial(t, s.Addr).Call(automatic).(*kmsg.MetadataResponse).ThrottleMillis, int32(100_000))
 

@@ -160,7 +160,7 @@ func TestEpochsOverTwoTiers(t *testing.T) {
 		n += 25
 		m := kmsg.NewPtrMetadataRequest()
 		mt := kmsg.NewMetadataRequestTopic()
-		mt.Topic = kmsg.StringPtr("epochs")
+		mt.Topic = new("epochs")
 		m.Topics = append(m.Topics, mt)
 		resp, err := m.RequestWith(t.Context(), b.cl)
 		require.NoError(t, err)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"testing"
 	"time"
@@ -91,9 +92,7 @@ func play(t *testing.T, m *kit.MinIO, v variant, ops []operation) ([2]seen, erro
 	}
 	configs := map[string]string{"internal.segment.bytes": fmt.Sprint(v.segmentBytes)}
 	if v.tiered {
-		for k, val := range m.Properties("metamorphic-" + v.name) {
-			set[k] = val
-		}
+		maps.Copy(set, m.Properties("metamorphic-"+v.name))
 		configs["local.retention.bytes"] = "1"
 	}
 	s := kit.New(t, t.TempDir(), set)

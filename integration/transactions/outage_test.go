@@ -223,7 +223,7 @@ func outageTopic(name, writePath string) kmsg.CreateTopicsRequestTopic {
 			{Partition: 1, Replicas: replicas},
 		},
 		Configs: []kmsg.CreateTopicsRequestTopicConfig{
-			{Name: "min.insync.replicas", Value: kmsg.StringPtr("3")},
+			{Name: "min.insync.replicas", Value: new("3")},
 			{Name: "write.path", Value: &writePath},
 		},
 	}

@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"path"
+	"slices"
 )
 
 // tempSuffix ends the name of a file that WriteFileAtomic has not finished.
@@ -95,8 +96,8 @@ func EnsureDir(fs FS, dir string) error {
 	if err := fs.MkdirAll(dir); err != nil {
 		return err
 	}
-	for i := len(missing) - 1; i >= 0; i-- {
-		if err := fs.SyncDir(path.Dir(missing[i])); err != nil {
+	for _, created := range slices.Backward(missing) {
+		if err := fs.SyncDir(path.Dir(created)); err != nil {
 			return err
 		}
 	}

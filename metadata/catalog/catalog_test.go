@@ -192,8 +192,7 @@ func TestAgainstTwin(t *testing.T) {
 				t.Fatalf("%+v: %v, over an overlay %v", ev, err, overErr)
 			}
 			if err != nil {
-				var re *request.Error
-				if !errors.As(err, &re) {
+				if _, ok := errors.AsType[*request.Error](err); !ok {
 					t.Fatalf("%+v: %v is no refusal", ev, err)
 				}
 				continue

@@ -267,8 +267,7 @@ func (w *world) answer(r request.Result, err error) string {
 
 // errText is the sentinel's text and, where it says more, the sentence.
 func errText(err error) string {
-	var e *request.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*request.Error](err); ok {
 		return fmt.Sprintf("(%v) %s", e.Kind, e.Message)
 	}
 	return err.Error()

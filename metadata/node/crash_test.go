@@ -3,6 +3,7 @@ package node_test
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"runtime"
 	"sync"
@@ -46,9 +47,7 @@ func note[V any](l *ledger, m map[string]V, name string, v V) {
 
 func clone[V any](m map[string]V) map[string]V {
 	out := map[string]V{}
-	for k, v := range m {
-		out[k] = v
-	}
+	maps.Copy(out, m)
 	return out
 }
 

@@ -45,8 +45,8 @@ func fill(t testing.TB, v reflect.Value) reflect.Value {
 		v.Set(reflect.MakeMap(typ))
 		v.SetMapIndex(sample(t, typ.Key()), sample(t, typ.Elem()))
 	case v.Kind() == reflect.Struct:
-		for i := range v.NumField() {
-			fill(t, v.Field(i))
+		for _, field := range v.Fields() {
+			fill(t, field)
 		}
 	default:
 		t.Fatalf("%s has no wire form", typ)

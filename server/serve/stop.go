@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -38,8 +39,7 @@ func (n *Node) Close(ctx context.Context) error {
 		n.meta.StopForwarding()
 	}
 	var errs []error
-	for i := len(n.closers) - 1; i >= 0; i-- {
-		c := n.closers[i]
+	for _, c := range slices.Backward(n.closers) {
 		began := time.Now()
 		if err := c.close(ctx); err != nil {
 			errs = append(errs, fmt.Errorf("closing %s: %w", c.name, err))

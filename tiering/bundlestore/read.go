@@ -114,8 +114,7 @@ func (s *Store) get(ctx context.Context, span bundle.Span, length int) ([]byte, 
 
 // isMissing reports whether the store answered that the object is absent or too short.
 func isMissing(err error) bool {
-	var failure *objstore.Error
-	if !errors.As(err, &failure) {
+	if _, ok := errors.AsType[*objstore.Error](err); !ok {
 		return errors.Is(err, io.ErrUnexpectedEOF)
 	}
 	return errors.Is(err, objstore.ErrNotFound) || errors.Is(err, objstore.ErrRange)

@@ -31,8 +31,8 @@ func fillRandomly(v reflect.Value, random *rand.Rand) {
 			fillRandomly(v.Index(i), random)
 		}
 	default:
-		for i := range v.NumField() {
-			fillRandomly(v.Field(i), random)
+		for _, field := range v.Fields() {
+			fillRandomly(field, random)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -97,9 +98,7 @@ func (r claimRecord) withIncarnation(location, incarnation string) claimRecord {
 	known := slices.DeleteFunc(slices.Clone(r.Incarnations[location]), func(s string) bool { return s == incarnation })
 	known = append(known, incarnation)
 	next := claimRecord{Format: formatVersion, Incarnations: map[string][]string{}}
-	for l, k := range r.Incarnations {
-		next.Incarnations[l] = k
-	}
+	maps.Copy(next.Incarnations, r.Incarnations)
 	next.Incarnations[location] = known[max(0, len(known)-incarnationsKept):]
 	return next
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
@@ -55,11 +56,11 @@ func (o *Ownership) ForeignClaims(ctx context.Context) (Claims, error) {
 	}
 	all := Claims{}
 	for _, keys := range folders {
-		for i := len(keys) - 1; i >= 0; i-- {
-			c, err := o.readClaim(ctx, keys[i])
+		for i, key := range slices.Backward(keys) {
+			c, err := o.readClaim(ctx, key)
 			if errors.Is(err, manifest.ErrCorrupt) {
 				return nil, fmt.Errorf(
-					"the claim %s is damaged; make sure that its broker is stopped for good, and delete the object", keys[i])
+					"the claim %s is damaged; make sure that its broker is stopped for good, and delete the object", key)
 			} else if err != nil {
 				return nil, err
 			}

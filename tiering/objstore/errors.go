@@ -105,8 +105,7 @@ func IsCredentialsFault(err error) bool {
 
 // Remedy returns the operator's remedy for err, or "".
 func Remedy(err error) string {
-	var e *Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Remedy
 	}
 	return ""

@@ -42,8 +42,7 @@ type BadObject struct {
 
 // damagePosition returns the byte position of the damage in the object, or -1 if it is unknown.
 func (b BadObject) damagePosition() int64 {
-	var c *segmentobject.CorruptError
-	if errors.As(b.Err, &c) {
+	if c, ok := errors.AsType[*segmentobject.CorruptError](b.Err); ok {
 		return c.Position
 	}
 	return -1

@@ -68,7 +68,7 @@ func TestOffsetsThatCompactionRemoved(t *testing.T) {
 	publish(0, 10, 2, 5)
 	publish(10, 20, 12)
 	publish(20, 30, 20, 25)
-	for o := cluster.Offset(0); o < 30; o++ {
+	for o := range cluster.Offset(30) {
 		s, err := w.log.Read(ctx, r.TP, partition.RemoteRead{
 			Offset:      o,
 			Bound:       noBound,

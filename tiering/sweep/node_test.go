@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -199,8 +200,8 @@ func (b *broker) startTier() {
 }
 
 func (b *broker) stop() {
-	for i := len(b.closers) - 1; i >= 0; i-- {
-		err := b.closers[i]()
+	for _, closer := range slices.Backward(b.closers) {
+		err := closer()
 		if !b.killed {
 			require.NoError(b.t, err)
 		}

@@ -16,7 +16,7 @@ func TestReadEmbedded(t *testing.T) {
 	a, _ := w.Topic("a")
 	said := kmsg.ConsumerMemberMetadata{
 		Topics:     []string{"b", "a", "b"},
-		Rack:       ptr("r"),
+		Rack:       new("r"),
 		Generation: 7,
 		OwnedPartitions: []kmsg.ConsumerMemberMetadataOwnedPartition{
 			{Topic: "a", Partitions: []int32{1}}, {Topic: "gone", Partitions: []int32{0}},
@@ -35,7 +35,7 @@ func TestReadEmbedded(t *testing.T) {
 		}
 		require.Equal(t, want, got)
 	}
-	said.Version, said.Rack = 3, ptr("")
+	said.Version, said.Rack = 3, new("")
 	got, err := readClassicSubscription(w, []group.Protocol{{Metadata: said.AppendTo(nil)}})
 	require.NoError(t, err)
 	require.Nil(t, got.rack)

@@ -32,8 +32,6 @@ func goldenLines(t testing.TB, word string) []string {
 	return lines
 }
 
-func ptr(s string) *string { return &s }
-
 // samples are the records of the golden file.
 func samples() map[string]struct {
 	kind recordType
@@ -56,17 +54,17 @@ func samples() map[string]struct {
 			clientID:         "c",
 			clientHost:       "/10.0.0.1",
 			topics:           []string{"a", "b"},
-			regex:            ptr(""),
+			regex:            new(""),
 			rebalanceTimeout: 1234 * time.Millisecond,
 		}},
 		"member-all": {recordMemberMetadata, "m2", memberValue{
-			instance:         ptr("i"),
-			rack:             ptr("r"),
+			instance:         new("i"),
+			rack:             new("r"),
 			clientID:         "c",
 			clientHost:       "h",
-			regex:            ptr("a.*"),
+			regex:            new("a.*"),
 			rebalanceTimeout: roster.NoTimeout,
-			assignor:         ptr("range"),
+			assignor:         new("range"),
 			classic: &classicMember{sessionTimeout: 45 * time.Second, protocols: []group.Protocol{
 				{Name: "range", Metadata: []byte{0, 1, 2}}, {Name: "sticky", Metadata: []byte{}},
 			}},

@@ -373,8 +373,8 @@ func TestRequestsAreNotKept(t *testing.T) {
 		memory = append(memory, b)
 		return unsafe.String(&b[0], len(b))
 	}
-	lendPtr := func(s string) *string { return ptr(lend(s)) }
-	said := kmsg.ConsumerMemberMetadata{Topics: []string{"a"}, Version: 3, Rack: ptr("r")}
+	lendPtr := func(s string) *string { return new(lend(s)) }
+	said := kmsg.ConsumerMemberMetadata{Topics: []string{"a"}, Version: 3, Rack: new("r")}
 	metadata := said.AppendTo(nil)
 	memory = append(memory, metadata)
 	g, now := New("g"), time.UnixMilli(1)

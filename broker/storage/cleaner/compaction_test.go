@@ -54,7 +54,7 @@ func TestCompactionRules(t *testing.T) {
 				require.NoError(t, err)
 			}
 			l.MinLag, l.MaxLag = duration(t, minLag, 0), duration(t, maxLag, forever)
-			for _, text := range strings.Split(strings.TrimSpace(d.Input), "\n") {
+			for text := range strings.SplitSeq(strings.TrimSpace(d.Input), "\n") {
 				s.Segments = append(s.Segments, compactionSegment(t, s, text))
 			}
 			return describeCompaction(s, l)

@@ -21,7 +21,7 @@ func TestRetentionRules(t *testing.T) {
 			state := RetentionState{Now: time.UnixMilli(1_000_000_000_000), Leading: true}
 			limits := RetentionLimits{Delete: true, Age: -1, Bytes: -1, LocalAge: -1, LocalBytes: -1}
 			scanArgs(t, d, &state, &limits)
-			for _, line := range strings.Split(strings.TrimSpace(d.Input), "\n") {
+			for line := range strings.SplitSeq(strings.TrimSpace(d.Input), "\n") {
 				state.Segments = append(state.Segments, parseSegment(t, state.Now, line))
 			}
 			if !d.HasArg("hw") {

@@ -75,7 +75,7 @@ func (ld *loader) finishRewrite(manifestName string, names []string) error {
 		return err
 	}
 	var run []cluster.Offset
-	for _, field := range strings.Fields(string(data)) {
+	for field := range strings.FieldsSeq(string(data)) {
 		n, err := strconv.ParseInt(field, 10, 64)
 		if err != nil {
 			return &segment.CorruptError{File: path.Join(dir, manifestName), Cause: err}

@@ -120,8 +120,7 @@ func (l *Log) withCurrentSegments(fn func(s *segmentList) error) error {
 			err = seg.Explain(err)
 		}
 		if attempt == readAttempts || !l.segmentsReplaced(s) {
-			var corrupt *segment.CorruptError
-			if errors.As(err, &corrupt) {
+			if _, ok := errors.AsType[*segment.CorruptError](err); ok {
 				return err
 			}
 			if segment.IsFileChanged(err) {

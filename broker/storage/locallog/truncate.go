@@ -140,13 +140,13 @@ func (l *Log) setEnd(end, flushed cluster.Offset) {
 // removeSegmentsNewestFirst removes segments from newest to oldest, making each removal durable before the next, so
 // that a power loss leaves no gap in the log.
 func (l *Log) removeSegmentsNewestFirst(segs []*segment.Segment, due time.Time) error {
-	for i := len(segs) - 1; i >= 0; i-- {
+	for i, seg := range slices.Backward(segs) {
 		if i < len(segs)-1 {
 			if err := l.config.FS.SyncDir(l.config.Dir); err != nil {
 				return err
 			}
 		}
-		if err := l.removeFiles(segs[i], due); err != nil {
+		if err := l.removeFiles(seg, due); err != nil {
 			return err
 		}
 	}

@@ -1,6 +1,10 @@
 package segment
 
-import "strandline/internal/cluster"
+import (
+	"slices"
+
+	"strandline/internal/cluster"
+)
 
 // cachedBatchEndsMax is how many batch boundaries a segment caches. A few suffice, because
 // most fetches start where a recent fetch or append ended.
@@ -72,8 +76,7 @@ func (w *recentWritePositions) add(position, total int64) {
 func (s *Segment) InPageCache(position, windowStart int64) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	for i := len(s.mu.marks.marks) - 1; i >= 0; i-- {
-		m := s.mu.marks.marks[i]
+	for _, m := range slices.Backward(s.mu.marks.marks) {
 		if m.position <= position {
 			return m.total >= windowStart
 		}

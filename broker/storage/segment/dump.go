@@ -220,8 +220,7 @@ func (v *view) checkTimeIndexEntry(e TimeEntry) error {
 func dumpSnapshot(name string, data []byte, emit func(DumpItem) error) error {
 	m := producerstate.New(producerstate.Config{ProducersMax: len(data) + 1})
 	if err := m.Load(data, time.Time{}); err != nil {
-		var where *producerstate.SnapshotError
-		if errors.As(err, &where) {
+		if where, ok := errors.AsType[*producerstate.SnapshotError](err); ok {
 			return &CorruptError{name, int64(where.Position), err}
 		}
 		return &CorruptError{name, 0, err}

@@ -469,8 +469,7 @@ func (s *Segment) scan(f disk.File, size int64, st *state, o RecoverOptions) (ca
 // scanUpTo continues a scan up to a position.
 func (s *Segment) scanUpTo(f disk.File, limit int64, st *state, o RecoverOptions) (cause, err error) {
 	for b, err := range Batches(f, limit, st.bytes, st.next, s.logName) {
-		var corrupt *CorruptError
-		if errors.As(err, &corrupt) {
+		if _, ok := errors.AsType[*CorruptError](err); ok {
 			return err, nil
 		}
 		if err != nil {

@@ -445,7 +445,7 @@ func TestReadsAmongLargeBatches(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, index, 7)
 	require.Equal(t, OffsetEntry{7, 3 * size}, index[0])
-	for o := cluster.Offset(0); o < 48; o++ {
+	for o := range cluster.Offset(48) {
 		reads = 0
 		h, ok, err := s.FindBatch(o)
 		require.NoError(t, err)

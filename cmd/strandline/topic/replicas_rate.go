@@ -35,7 +35,7 @@ func setReassignmentRate(ctx context.Context, conn *client.Connection, topics []
 	}
 	op := kadm.AlterConfig{Op: kadm.DeleteConfig, Name: config.ReassignmentRateKey}
 	if rate > 0 {
-		op.Op, op.Value = kadm.SetConfig, kadm.StringPtr(strconv.FormatInt(rate, 10))
+		op.Op, op.Value = kadm.SetConfig, new(strconv.FormatInt(rate, 10))
 	}
 	results, err := conn.Admin().AlterTopicConfigs(ctx, []kadm.AlterConfig{op}, topics...)
 	for _, t := range results {

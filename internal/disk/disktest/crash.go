@@ -210,9 +210,7 @@ func (c entriesAfterCrash) apply(ch dirChange) {
 
 func (c entriesAfterCrash) entries(dir *node) map[string]*node {
 	out := map[string]*node{}
-	for name, n := range dir.durableEntries {
-		out[name] = n
-	}
+	maps.Copy(out, dir.durableEntries)
 	for name, n := range c[dir] {
 		if n == nil {
 			delete(out, name)

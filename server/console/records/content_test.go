@@ -32,7 +32,7 @@ func TestContent(t *testing.T) {
 }
 
 func TestBadLinksAreRefused(t *testing.T) {
-	for _, bad := range strings.Fields(`partition=-2 offset=x offset=9223372036854775807 from=middle from=time
+	for bad := range strings.FieldsSeq(`partition=-2 offset=x offset=9223372036854775807 from=middle from=time
 		in=topic limit=99999 found=51 after=! before=gA since=Aw`) {
 		query, _ := url.ParseQuery("topic=t&" + bad)
 		_, err := parseRequest(query)

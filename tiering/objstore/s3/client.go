@@ -70,8 +70,7 @@ func errorResponseOf(err error) (a s3proto.ErrorResponse) {
 		a.Status = response.HTTPStatusCode()
 		a.Region = response.Response.Header.Get("X-Amz-Bucket-Region")
 	}
-	var api smithy.APIError
-	if errors.As(err, &api) {
+	if api, ok := errors.AsType[smithy.APIError](err); ok {
 		a.Code, a.Message = api.ErrorCode(), api.ErrorMessage()
 	}
 	return a
