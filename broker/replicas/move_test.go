@@ -161,6 +161,7 @@ func TestMoveToldToTheController(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs, ctl := disktest.NewCrash(1), newController(t)
 		n := startNode(t, fs, ctl, nil, twoDirs...)
+		synctest.Wait() // the reporter's first round reads the config
 		var mu sync.Mutex
 		told := map[cluster.TopicPartition]cluster.DirectoryID{}
 		n.m.cfg.Assign = func(
