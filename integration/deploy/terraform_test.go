@@ -191,14 +191,14 @@ func TestTerraformAWSInputs(t *testing.T) {
 	}
 }
 
-// tfReadme returns a root module that is the README's block as printed, beside a clone.
+// tfReadme returns a root module that is the README's block as printed, with the outputs that it names, beside a clone.
 func tfReadme(t *testing.T) *tfRoot {
 	_, block, found := strings.Cut(repoText(t, "README.md"), "```hcl\n")
 	require.True(t, found)
 	block, _, _ = strings.Cut(block, "```")
 	r := tfOpen(t, "..")
 	tfWrite(t, filepath.Join(r.dir, "main.tf"), block)
-	boxShell(t, r.dir, "mkdir strandline; mv terraform strandline")
+	boxShell(t, r.dir, "cp terraform/examples/three-zones/outputs.tf .; mkdir strandline; mv terraform strandline")
 	return r
 }
 
