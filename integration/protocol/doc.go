@@ -24,6 +24,9 @@
 //     ILLEGAL_SASL_STATE.
 //   - The kernel sizes socket buffers by default, and connections.max.idle.ms may be as low as 1.
 //   - The repeated SCRAM nonce of librdkafka before 2.6.1 is accepted.
+//   - When a login expires, requests in flight get up to 30 s for their answers.
+//   - A bad OAUTHBEARER token fails at once, without a JSON challenge.
+//   - An unknown SCRAM user fails like a wrong password.
 //
 // Reading:
 //
@@ -33,6 +36,8 @@
 //   - A fetch past a follower's end gets NOT_LEADER_OR_FOLLOWER, not OFFSET_OUT_OF_RANGE. A client's
 //     fetch with a follower's replica id is refused.
 //   - ListOffsets for the largest timestamp ignores deleted records.
+//   - Metadata answers LEADER_NOT_AVAILABLE for a topic that it creates and that is not ready after 3 s.
+//     Kafka answers UNKNOWN_TOPIC_OR_PARTITION, as Strandline does for a topic deleted in the last 10 s.
 //
 // Producers and transactions:
 //
@@ -50,6 +55,25 @@
 //   - producer.id.expiration.ms counts from when the broker last saw the producer, not from its last
 //     record's timestamp.
 //   - After a restart, duplicates of a producer's last five batches are detected, not only of the last.
+//   - A connection's requests are handled concurrently, and answered in order.
+//   - A stopping leader that is alone in its ISR refuses acks=1 with NOT_ENOUGH_REPLICAS, if another
+//     replica could be elected.
+//   - If a batch gets a retriable error, the connection's later batches that are now out of order get
+//     NOT_ENOUGH_REPLICAS. Kafka answers OUT_OF_ORDER_SEQUENCE_NUMBER, which can make an idempotent
+//     librdkafka write duplicates. The later batches of a producer that the partition does not know yet
+//     get it too. Kafka stores them, and librdkafka then reports the refused batch as delivered too.
+//   - When the ISR falls below its minimum, waiting writes get NOT_ENOUGH_REPLICAS_AFTER_APPEND at once.
+//   - A request waits up to 1 s for the previous transaction before it gets CONCURRENT_TRANSACTIONS.
+//   - A commit after a timeout gets PRODUCER_FENCED. With the protocol of KIP-890, Kafka answers
+//     INVALID_TXN_STATE.
+//   - Under the older protocol, a batch that repeats one of an ended transaction gets
+//     UNKNOWN_PRODUCER_ID, as do those in flight behind it. Kafka acknowledges it as a duplicate, and
+//     stores nothing.
+//   - Under the older protocol, an expired producer may go on at any sequence number after an abort.
+//     Kafka demands 0, which is fatal to librdkafka (KAFKA-7298).
+//   - Under the older protocol, an EndTxn or a Produce gets a retriable error if its producer has since
+//     been served on a newer connection. Its connection is then closed. Kafka applies it to the next
+//     transaction (KAFKA-17754).
 //
 // Groups:
 //
@@ -78,6 +102,15 @@
 //   - A share group's reset to an offset above 0 stops at the log's end, and needs the partition's
 //     leader.
 //   - Changing a Streams member's client id, rack or endpoint starts no rebalance.
+//   - A static member that returns with other topics causes a rebalance, and keeps no earlier
+//     subscription.
+//   - A classic group rebalances for an unassigned partition when a member returns or the coordinator
+//     changes.
+//   - A static member may repeat its KIP-848 join.
+//   - A share group's reset may also list the topic's higher partitions, without a start offset.
+//   - A forbidden or unknown topic does not end a ShareFetch's wait. A session repeats a topic's denial
+//     only every 10 s.
+//   - The records of a closed share session wait 250 ms to 2 s. Kafka redelivers them at once.
 //
 // Administration:
 //
@@ -100,6 +133,17 @@
 //   - A failed compaction is retried after a configuration change, as well as after a restart.
 //   - DescribeConfigs normalises values (true for TRUE), and shows min.insync.replicas as a default, not
 //     a cluster-wide setting.
+//   - Expired tombstones trigger a pass of compaction if they fill much of a segment. Their removal waits
+//     while the controller is unreachable.
+//   - log.cleaner.dedupe.buffer.size does not limit the keys per pass, and there is no
+//     cleaner-offset-checkpoint.
+//
+// Quotas:
+//
+//   - consumer_byte_rate counts only the records of a response. Responses that do not fit take turns, in
+//     delays of at most 5 s. A ShareFetch is delayed before it locks records, not after.
+//   - request_percentage includes acks=0. It can delay a client for over a second, and never makes a
+//     fetch return empty.
 //
 // Message formats v0 and v1, compared with Kafka 3.9:
 //
