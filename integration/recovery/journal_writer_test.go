@@ -28,13 +28,12 @@ func TestTheJournalFollowsItsKeyAndIsReported(t *testing.T) {
 
 	s.run("cluster", "config", "set", "remote.journal.interval.ms=200")
 	kit.Eventually(t, kit.ClusterTimeout, "the journal has every record", func() bool {
-		return s.tier("orders").Backup.UnsavedRecords == 0
+		return s.tier("orders").Backup.UnsavedRecords == 0 && s.Node(1).Metric("strandline_remote_unsaved_records") == 0
 	})
 	status := s.run("tier", "status")
 	require.Contains(t, status, "journal: written every 200 ms")
 	require.Contains(t, status, "not in the journal: slow: remote.copy.max.lag.ms is above an hour")
 	require.Positive(t, s.tier("orders").Cost.Items[0].PerMonth, "the bill has its storage")
-	require.Zero(t, s.Node(1).Metric("strandline_remote_unsaved_records"))
 	require.EqualValues(t, 1, s.Node(1).Metric("strandline_remote_journal_uncovered_topics"))
 	advice, _, _ = s.try("doctor")
 	require.NotContains(t, advice, "no-journal")
@@ -56,12 +55,9 @@ func TestBrokersThatStopTogetherLeaveEveryRecordInTheJournal(t *testing.T) {
 	old := startSite(t, 3, set)
 	old.CreateTopic("orders", 3, 3)
 	old.CreateTopic("single", 3, 1)
-	kit.Eventually(
-		t,
-		kit.ClusterTimeout,
-		"the journal is open",
-		func() bool { return !old.tier("orders").Journal.Behind },
-	)
+	kit.Eventually(t, kit.ClusterTimeout, "every broker has started its journal", func() bool {
+		return !old.tier("orders").Journal.Behind
+	})
 	old.fill("orders", 3, 3, "a")
 	old.fill("single", 3, 3, "a")
 	want := old.records("orders", "single")

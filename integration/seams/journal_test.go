@@ -1,17 +1,22 @@
 package seams
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/admin/report"
 	"strandline/integration/kit/chaos"
 	"strandline/metadata/config"
 	"strandline/tiering/objstore"
+	"strandline/tiering/objstore/faultstore"
 	"strandline/tiering/recovery"
 	"strandline/tiering/verify"
 )
@@ -109,6 +114,54 @@ func TestVerifyFindsDamageAndGapsInTheJournalAndAFlushMendsThem(t *testing.T) {
 		require.Empty(t, d.bad())
 		d.recovers("first", "second", "third")
 	}, withJournal)
+}
+
+// withRareRounds leaves all records to the last round of a stop.
+var withRareRounds = map[string]string{config.JournalKey: "3600000", config.RecoveryWindowKey: month}
+
+func (d *damaged) stopTogether() {
+	var stops sync.WaitGroup
+	for node := range d.shape.Nodes {
+		stops.Go(func() { d.sim.Inject(chaos.Fault{Kind: chaos.Stop, Node: node + 1}) })
+	}
+	stops.Wait()
+	require.Empty(d.t, linesWith(d.t, d.log, "keep its disks"))
+}
+
+func TestBrokersThatStopTogetherSaveATopicThatNoSnapshotHas(t *testing.T) {
+	withFaults(t, 3, func(t *testing.T, d *damaged) {
+		d.pass(time.Minute)
+		d.faults.Add(faultstore.Rule{Verb: objstore.VerbPut, Key: "cluster-*", Class: objstore.ErrAccess})
+		d.create("young", 1, "cleanup.policy", "delete")
+		d.produce(d.newProducer(nil), "young", 0, time.Now(), []kmsg.Record{{Value: []byte("kept")}})
+		d.until("the journal is reported as behind", func() bool { return d.tierStatus().Journal.Behind })
+
+		d.faults.Clear()
+		d.faults.Add(faultstore.Rule{Verb: objstore.VerbPut, Key: "cluster-*", Delay: 2 * time.Second})
+		d.stopTogether()
+		d.faults.Clear()
+		d.replace()
+		d.recover()
+		require.Equal(t, []string{"kept"}, d.values("young"))
+	}, withRareRounds)
+}
+
+func TestATrimJustBeforeAStopOfAllBrokersLasts(t *testing.T) {
+	withFaults(t, 3, func(t *testing.T, d *damaged) {
+		d.put(d.newProducer(nil), "trimmed")
+		d.put(d.newProducer(nil), "kept")
+		d.flush()
+		d.faults.Add(faultstore.Rule{Verb: objstore.VerbPut, Key: "manifest-*", Delay: 3 * time.Second})
+		var below kadm.Offsets
+		below.AddOffset("t", 0, 1, -1)
+		trimmed, err := d.DeleteRecords(ctx, below)
+		require.NoError(t, cmp.Or(err, trimmed.Error()))
+		d.stopTogether()
+		d.faults.Clear()
+		d.replace()
+		d.recover()
+		require.Equal(t, []string{"kept"}, d.values("t"))
+	}, withRareRounds)
 }
 
 // restoreOlderDisk restarts a lone broker on a disk that lacks the records "lost" and "lost too", and their leader epochs.

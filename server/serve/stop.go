@@ -24,8 +24,8 @@ func (n *Node) Close(ctx context.Context) error {
 	n.waitUntil = time.Now().Add(timeForWaiting(ctx))
 	waiting, cancel := context.WithDeadline(ctx, n.waitUntil)
 	defer cancel()
-	if n.journal != nil { // without a journal, this waits for nothing
-		n.journal.BeginStop(waiting)
+	if n.journal != nil {
+		n.journal.BeginStop()
 	}
 	// The leaders move first, because any other part may hang on a disk or on the object store.
 	switch wasReady := n.ready.Swap(false); {

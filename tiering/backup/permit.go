@@ -11,6 +11,7 @@ type Gate interface {
 	InUse() bool
 	TierIsOff() bool
 	MayUpload() *hold.Hold
+	MayDelete(context.Context) error
 	ConfirmSweep(context.Context) error
 }
 
@@ -25,13 +26,14 @@ func (w *Writer) StoreInUse() bool {
 	return w.cfg.Gate.InUse() || (w.cfg.Broker.Static["remote.store.url"] != "" && !w.cfg.Gate.TierIsOff())
 }
 
-// confirmMayWrite returns nil once the image is up to date and this broker may change the store.
-func (w *Writer) confirmMayWrite(ctx context.Context) error {
+// confirmMayWrite returns nil if this broker may change the store. askOthers is Gate.ConfirmSweep, which also brings
+// the image up to date, or else Gate.MayDelete.
+func (w *Writer) confirmMayWrite(ctx context.Context, askOthers func(context.Context) error) error {
 	if err := w.cfg.Guard.Problem(); err != nil || !w.cfg.Image().Clustered() {
 		return err
 	}
 	if err := w.cfg.Gate.MayUpload().Err(); err != nil {
 		return err
 	}
-	return w.cfg.Gate.ConfirmSweep(ctx)
+	return askOthers(ctx)
 }

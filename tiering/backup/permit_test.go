@@ -20,14 +20,15 @@ import (
 
 // permits is a Gate and a Guard with fixed answers.
 type permits struct {
-	inUse, off             bool
-	upload, sweep, problem error
+	inUse, off                     bool
+	upload, sweep, claims, problem error
 }
 
 func (p permits) InUse() bool                        { return p.inUse }
 func (p permits) TierIsOff() bool                    { return p.off }
 func (p permits) MayUpload() *hold.Hold              { return location.HoldOf(p.upload) }
 func (p permits) ConfirmSweep(context.Context) error { return p.sweep }
+func (p permits) MayDelete(context.Context) error    { return p.claims }
 func (p permits) Problem() error                     { return p.problem }
 
 func (p permits) keeper(img *image.Image, url string) *Writer {
@@ -51,11 +52,12 @@ func TestABackupIsWantedInAStoreThatIsUsedOrNamed(t *testing.T) {
 func TestOnlyAClustersBrokerAsksTheGate(t *testing.T) {
 	no, ctx := errors.New("no"), t.Context()
 	lone, clustered := image.Empty(), images.With(t, command.NodeRegistered{Node: request.Node{ID: 1}})
-	require.NoError(t, permits{upload: no, sweep: no}.keeper(lone, "").confirmMayWrite(ctx))
-	require.ErrorIs(t, permits{problem: no}.keeper(lone, "").confirmMayWrite(ctx), no)
-	require.NoError(t, permits{}.keeper(clustered, "").confirmMayWrite(ctx))
+	confirm := func(p permits, img *image.Image) error { return p.keeper(img, "").confirmMayWrite(ctx, p.ConfirmSweep) }
+	require.NoError(t, confirm(permits{upload: no, sweep: no}, lone))
+	require.ErrorIs(t, confirm(permits{problem: no}, lone), no)
+	require.NoError(t, confirm(permits{}, clustered))
 	for _, p := range []permits{{problem: no}, {upload: no}, {sweep: no}} {
-		require.ErrorIs(t, p.keeper(clustered, "").confirmMayWrite(ctx), no)
+		require.ErrorIs(t, confirm(p, clustered), no)
 	}
 }
 

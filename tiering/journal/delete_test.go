@@ -66,7 +66,7 @@ func TestAJournalThatIsSwitchedOffIsDeletedAndThenCostsNothing(t *testing.T) {
 		w.pass(interval)
 		w.set(config.JournalKey, "0")
 		l.write(1, 10)
-		w.service.Close(t.Context())
+		require.NoError(t, w.stop())
 		w.start(0)
 		w.pass(10 * passPause)
 		require.Equal(t, []span{{0, 1, 1, -1}}, w.spans(l))
@@ -125,7 +125,7 @@ func TestTheJournalMakesRoomForSegments(t *testing.T) {
 func TestALostClustersObjectsStayUntilItsRecoveryHasEnded(t *testing.T) {
 	bubble(t, interval, func(t *testing.T, w *world) {
 		w.addTopic("t").write(1, 10)
-		w.service.Close(t.Context())
+		require.NoError(t, w.stop())
 		w.images.Apply(command.RecoveryMarked{Running: true})
 		w.generation.Add(1)
 		w.start(0)

@@ -50,11 +50,10 @@ func (c *checker) checkJournal() {
 	}
 	promise, got := c.of(Journaled)[0], recovered[0]
 	until := promise.Asked
-	// A cluster that is stopping may lack the claim to save a log start, and the replicas to commit a marker.
-	deletionsUntil := slices.MinFunc([]time.Time{until, promise.At}, time.Time.Compare)
-	commitsUntil := deletionsUntil.Add(-markerDelay)
+	// A cluster that is stopping may lack the replicas to commit a marker.
+	commitsUntil := slices.MinFunc([]time.Time{until, promise.At}, time.Time.Compare).Add(-markerDelay)
 	for _, e := range c.of(Deleted) {
-		if e.At.Before(deletionsUntil) && got.Offset < e.Offset {
+		if e.At.Before(until) && got.Offset < e.Offset {
 			c.fail(StaysDeleted, "the recovered log starts at %d, but records below %d were deleted", got.Offset, e.Offset)
 		}
 	}
