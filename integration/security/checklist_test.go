@@ -94,7 +94,7 @@ func TestTheProductionChecklist(t *testing.T) {
 		}
 	}
 	require.Contains(t, outputs["strandline doctor"], "Found no failure and no warning.\n")
-	require.Contains(t, outputs["strandline consume orders --count 1"], "hello\n")
+	require.Contains(t, outputs["strandline consume smoke-test --count 1"], "hello\n")
 	for _, node := range nodes {
 		require.NotContains(t, node.Log(), "the console is off")
 	}
