@@ -58,6 +58,21 @@ func TestExportingATimeRange(t *testing.T) {
 	}, k.records("events-copy", "%p %d"))
 }
 
+func TestLoadingHistory(t *testing.T) {
+	k := newTask(t)
+	var history, live strings.Builder
+	for i := range 20 {
+		fmt.Fprintf(&history, `{"timestamp": 1735689600000, "key": "user-%d", "value": "paid"}`+"\n", i)
+		fmt.Fprintf(&live, "user-%d=paid\n", i)
+	}
+	k.does("", "topic", "create", "orders", "--partitions", "6")
+	k.does(live.String(), "produce", "orders", "--key-separator", "=", "--partitioner", "murmur2")
+
+	k.follow("cat > history.jsonl <<EOF\n" + history.String() + "EOF\n" +
+		kit.Recipe(t, "../../docs/cli.md", "Loading history", "sh"))
+	require.Equal(t, k.records("orders", "%p %k 1735689600000"), k.records("orders-history", "%p %k %d"))
+}
+
 func TestRepartitioningAKeyedTopic(t *testing.T) {
 	k := newTask(t)
 	var input strings.Builder

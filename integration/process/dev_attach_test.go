@@ -80,6 +80,26 @@ func TestTheManualBringsDeletedRecordsBack(t *testing.T) {
 	require.Equal(t, want, production.everything("orders-restored"))
 }
 
+func TestTheManualUndoesADeletionAndKeepsTheNewRecords(t *testing.T) {
+	w := newWorkshop(t)
+	production, _ := startSource(t)
+	values := func() []string {
+		return lines(production.does("", "consume", "orders", "--exit-at-end", "--timeout", "1m"))
+	}
+	want := append(values(), "newer")
+	production.does("", "topic", "delete", "orders")
+	production.does("", "topic", "create", "orders")
+	production.does("newer\n", "produce", "orders")
+	_, refusal, _ := production.CLI("", "tier", "recover", "--topic", "orders", "--execute")
+	id := regexp.MustCompile(`--topic (\S+) brings back`).FindStringSubmatch(refusal)
+	require.NotNil(t, id, refusal)
+
+	w.env = append(w.env, "STRANDLINE_BOOTSTRAP="+production.Addr)
+	recipe := kit.Recipe(t, "../../docs/undo.md", "A client has created the topic again", "sh")
+	w.run("sh", "-c", strings.ReplaceAll(recipe, "ID", id[1]))
+	require.ElementsMatch(t, want, values())
+}
+
 func TestDevAttachesBeforeItIsReadyAndShowsTheState(t *testing.T) {
 	t.Parallel()
 	source, store := startSource(t)
