@@ -2,12 +2,15 @@ package datadirs
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/internal/disk"
+	"strandline/internal/metaprops"
 	"strandline/metadata/config"
 )
 
@@ -88,7 +91,6 @@ func TestWhichNodesStayAsTheyAre(t *testing.T) {
 		"an empty volume":       {twoDirs, "data/metadata/", true},
 		"the user's link":       {twoDirs, "m/raft data/metadata>m", true},
 		"the user's own disk":   {twoDirs, "m/metadata/raft data/metadata>m/metadata b/meta.properties", true},
-		"only new directories":  {"log.dirs=b", "c/meta.properties c/metadata/raft data/metadata>c/metadata", true},
 		"logs without metadata": {twoDirs, "b/meta.properties", false},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -165,4 +167,63 @@ func TestALogDirectoryUnderAnotherNameIsNotRetired(t *testing.T) {
 	makeFiles(t, "a/meta.properties b/meta.properties b/metadata/raft a/tier/owner alias>a data/tier>a/tier")
 	_, err := Link(parse(t, "log.dirs=b,alias"))
 	require.NoError(t, err)
+}
+
+// makeFormerNode makes the files of a stopped node whose log directory was a.
+func makeFormerNode(t *testing.T, format int, files string) {
+	makeFiles(t, "a/metadata/raft a/tier/"+links+files)
+	require.NoError(t, os.WriteFile("a/meta.properties", metaprops.Properties{Format: format}.Encode(), 0o600))
+}
+
+func TestOnlyNewDirectoriesAreRefusedIfTheMetadataCouldFillThem(t *testing.T) {
+	for name, c := range map[string]struct {
+		keys, files string
+		format      int
+	}{
+		"a default tier": {"log.dirs=b,c", inA, metaprops.SingleNodeFormat},
+		"a store":        {"log.dirs=b,c remote.store.url=s3://bucket", "", metaprops.SingleNodeFormat},
+		"a cluster":      {"log.dirs=b,c", "", metaprops.ClusterFormat},
+	} {
+		for remedy, keepsNode := range map[string]bool{"mkdir -p ": true, "rm -f ": false} {
+			t.Run(name+"/"+remedy, func(t *testing.T) {
+				makeFormerNode(t, c.format, c.files)
+				parsed := parse(t, c.keys)
+				require.Empty(t, EarlierHome(parsed))
+				_, err := Link(parsed)
+				require.ErrorContains(t, err, "no longer in log.dirs")
+				_, rest, _ := strings.Cut(err.Error(), remedy)
+				rest, _, _ = strings.Cut(rest, ";")
+				require.NoError(t, exec.CommandContext(t.Context(), "sh", "-c", remedy+rest).Run())
+				b, err := Link(parsed)
+				require.NoError(t, err)
+				require.Equal(t, "b/metadata", b.MetadataLogDir)
+				require.Equal(t, keepsNode, exists(filepath.Join(metadataLink, "raft")))
+				require.Equal(t, keepsNode, !exists("a/metadata/raft"))
+			})
+		}
+	}
+}
+
+func TestOnlyNewDirectoriesBeginANewNodeAfterALoneBrokerWithoutATier(t *testing.T) {
+	for _, keys := range []string{"log.dirs=b", "log.dirs=b remote.store.url=mem:"} {
+		makeFormerNode(t, metaprops.SingleNodeFormat, "")
+		parsed := parse(t, keys)
+		require.Equal(t, absolute("a"), EarlierHome(parsed))
+		running, err := disk.OS().Lock("a/metadata/.lock")
+		require.NoError(t, err)
+		_, err = Link(parsed)
+		require.ErrorContains(t, err, "another node runs")
+		require.True(t, sameFolder("a/tier", tierLink))
+		require.NoError(t, running.Close())
+
+		for range 2 {
+			b, err := Link(parsed)
+			require.NoError(t, err)
+			require.Equal(t, "b/metadata", b.MetadataLogDir)
+			require.True(t, sameFolder("b/metadata", metadataLink))
+			require.False(t, sameFolder("a/tier", tierLink))
+			require.Empty(t, EarlierHome(parsed))
+		}
+		require.FileExists(t, "a/metadata/raft")
+	}
 }
