@@ -227,3 +227,25 @@ func TestOnlyNewDirectoriesBeginANewNodeAfterALoneBrokerWithoutATier(t *testing.
 		require.FileExists(t, "a/metadata/raft")
 	}
 }
+
+func TestANewContainerFindsTheTierAfterMetadataLogDirIsSet(t *testing.T) {
+	for name, c := range map[string]struct{ keys, files, tier string }{
+		"a used tier":      {"", inB, "b/tier"},
+		"an unused tier":   {"", "b/tier/", ""},
+		"two tiers":        {"", inA + inB, ""},
+		"a store":          {" remote.store.url=mem:", inB, ""},
+		"a mounted volume": {"", inB + " data/tier/", "data/tier"},
+		"the user's link":  {"", inB + " data/tier>unmounted", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			makeFiles(t, c.files)
+			parsed := parse(t, twoDirs+" metadata.log.dir=b/metadata"+c.keys)
+			b, err := Link(parsed)
+			require.NoError(t, err)
+			require.Equal(t, parsed, b)
+			require.Equal(t, c.tier != "", exists(tierLink))
+			require.Equal(t, c.tier != "", sameFolder(c.tier, tierLink))
+			require.Equal(t, c.tier == "b/tier", sameFolder("b/tier", tierLink))
+		})
+	}
+}
