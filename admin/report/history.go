@@ -33,6 +33,9 @@ type History struct {
 	OldestOrLater bool `json:"oldestOrLater,omitempty"`
 	// OldestAtLatestMs is then the other bound, if one is known.
 	OldestAtLatestMs int64 `json:"oldestAtLatestMs,omitempty"`
+	// OldestOrEarlier says that a record may be older than OldestMs, because the brokers have not seen every timestamp.
+	// It can come together with OldestOrLater.
+	OldestOrEarlier bool `json:"oldestOrEarlier,omitempty"`
 	// OnDisksSinceMs is the time after which the leaders' disks have every record.
 	OnDisksSinceMs int64 `json:"onDisksSinceMs,omitempty"`
 	// RemoteOnlyBytes is the size of the objects with records that the leaders' disks lack. It is nil without Describe

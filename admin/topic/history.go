@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"strandline/admin/client"
@@ -25,13 +26,27 @@ var ErrNoHistory = errors.New("the broker is no Strandline broker, or one before
 type History struct {
 	OldestMs output.OptionalInt `json:"oldestMs"`
 	// OldestOrLater says that OldestMs is only a bound. OldestAtLatestMs is then the other one, if that is known.
-	OldestOrLater    bool               `json:"oldestOrLater,omitempty"`
-	OldestAtLatestMs int64              `json:"oldestAtLatestMs,omitempty"`
-	OnDisksSinceMs   output.OptionalInt `json:"onDisksSinceMs"`
+	OldestOrLater    bool  `json:"oldestOrLater,omitempty"`
+	OldestAtLatestMs int64 `json:"oldestAtLatestMs,omitempty"`
+	// OldestOrEarlier says that a record may be older than OldestMs. It can come together with OldestOrLater.
+	OldestOrEarlier bool               `json:"oldestOrEarlier,omitempty"`
+	OnDisksSinceMs  output.OptionalInt `json:"onDisksSinceMs"`
 	// RemoteOnlyBytes is also null without Describe on the cluster.
 	RemoteOnlyBytes output.OptionalInt `json:"remoteOnlyBytes"`
 	// Unknown says why the history could not be read.
 	Unknown string `json:"historyError,omitempty"`
+}
+
+// OldestDoubt says why OldestMs is not exact, or returns "".
+func (h History) OldestDoubt() string {
+	var doubts []string
+	if h.OldestOrLater {
+		doubts = append(doubts, "the oldest object is trimmed, compacted or out of order")
+	}
+	if h.OldestOrEarlier {
+		doubts = append(doubts, "records that were written out of order may be older")
+	}
+	return strings.Join(doubts, ", and ")
 }
 
 // Histories holds the histories of topics, or the error with which they could not be read.
@@ -61,6 +76,7 @@ func (h Histories) Of(name string) History {
 		OldestMs:         output.OptionalInt{N: found.OldestMs, OK: found.OldestMs != 0},
 		OldestOrLater:    found.OldestOrLater,
 		OldestAtLatestMs: found.OldestAtLatestMs,
+		OldestOrEarlier:  found.OldestOrEarlier,
 		OnDisksSinceMs:   output.OptionalInt{N: found.OnDisksSinceMs, OK: found.OnDisksSinceMs != 0},
 	}
 	if found.RemoteOnlyBytes != nil {

@@ -268,8 +268,9 @@ type SegmentInfo struct {
 	Bytes      int64
 	// MaxTimestamp is the segment's greatest timestamp, or -1 if it has none.
 	MaxTimestamp int64
-	// OldestPublished is as in segment.Info. The segment may have older records.
+	// OldestPublished and DatedEnd are as in segment.Info. From DatedEnd on, the segment may have older records.
 	OldestPublished int64
+	DatedEnd        cluster.Offset
 	// Created is when the segment's first batch was written. After a restart it is that
 	// batch's timestamp, or the time of the last write if that is earlier.
 	Created time.Time
@@ -286,6 +287,7 @@ func segmentInfoOf(s *segment.Segment) SegmentInfo {
 		Bytes:           i.Bytes,
 		MaxTimestamp:    i.MaxTimestamp,
 		OldestPublished: i.OldestPublished,
+		DatedEnd:        i.DatedEnd,
 		Created:         i.Created,
 		Modified:        i.Modified,
 		Sealed:          i.Sealed,

@@ -1,5 +1,7 @@
 package segment
 
+import "strandline/broker/storage/retention"
+
 // LowestTimestamp is the lowest timestamp of the records in a segment's first Bytes. A leader learns it when it
 // validates the records, and that spares the upload a second decompression. It is kept only in memory, and a segment
 // that is truncated or opened again starts without it.
@@ -22,6 +24,9 @@ func (s *Segment) NoteLowestTimestamp(appendedBytes int, millis int64) {
 		millis = min(millis, known.Millis)
 	}
 	s.mu.lowest = LowestTimestamp{Bytes: s.mu.bytes, Millis: millis}
+	if retention.TellsAge(millis) { // a record without a timestamp hides the oldest one of its append
+		s.mu.datedEnd = s.mu.next
+	}
 }
 
 // LowestTimestamp returns what NoteLowestTimestamp has gathered.

@@ -27,3 +27,24 @@ func TestASegmentNotesItsOldestTimestamp(t *testing.T) {
 	s.NoteLowestTimestamp(1, early+2)
 	require.EqualValues(t, early+2, s.Info().OldestPublished)
 }
+
+func TestASegmentIsDatedUntilAnAppendHidesItsOldestRecord(t *testing.T) {
+	const early = retention.EarliestTimestamp
+	for name, hide := range map[string]func(*Segment, int){
+		"it is not noted":      func(*Segment, int) {},
+		"a record has no time": func(s *Segment, bytes int) { s.NoteLowestTimestamp(bytes, -1) },
+	} {
+		s := newSegment(Location{}, 0)
+		publish := func() (bytes int) {
+			builder := recordbatch.NewBuilder(recordbatch.Options{BaseOffset: s.Next()})
+			builder.Add(early, nil, nil)
+			batch := builder.Build()
+			s.PublishBatches(batch, 4096, s.Info().Modified, 0)
+			return len(batch)
+		}
+		s.NoteLowestTimestamp(publish(), early)
+		hide(s, publish())
+		s.NoteLowestTimestamp(publish(), early)
+		require.EqualValues(t, 1, s.Info().DatedEnd, name)
+	}
+}

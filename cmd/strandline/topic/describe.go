@@ -102,12 +102,18 @@ func historyLines(h ops.History) string {
 	if h.OldestMs.OK {
 		oldest = ops.TimeText(h.OldestMs.N)
 	}
-	const doubt = "; the oldest object is trimmed, compacted or out of order"
 	switch {
+	case h.OldestOrLater && h.OldestOrEarlier:
+		oldest = "about " + oldest
+	case h.OldestOrEarlier:
+		oldest += " or earlier"
 	case h.OldestAtLatestMs != 0:
-		oldest = "between " + oldest + " and " + ops.TimeText(h.OldestAtLatestMs) + doubt
+		oldest = "between " + oldest + " and " + ops.TimeText(h.OldestAtLatestMs)
 	case h.OldestOrLater:
-		oldest += " or later" + doubt
+		oldest += " or later"
+	}
+	if doubt := h.OldestDoubt(); doubt != "" {
+		oldest += "; " + doubt
 	}
 	if h.OnDisksSinceMs.OK {
 		onDisks = ops.TimeText(h.OnDisksSinceMs.N)

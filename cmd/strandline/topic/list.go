@@ -153,7 +153,12 @@ func historyCells(h ops.History) string {
 		return ops.TimeText(ms.N)
 	}
 	oldest := date(h.OldestMs)
-	if h.OldestOrLater {
+	switch {
+	case h.OldestOrLater && h.OldestOrEarlier:
+		oldest += "~"
+	case h.OldestOrEarlier:
+		oldest += "-"
+	case h.OldestOrLater:
 		oldest += "+"
 	}
 	return "\t" + oldest + "\t" + date(h.OnDisksSinceMs) + "\t" + sizeCell(h.RemoteOnlyBytes)

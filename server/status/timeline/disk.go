@@ -17,9 +17,7 @@ const sampleBytes = 64 << 10
 // No index has a segment's lowest timestamp, and the disk is too large to read. So it goes by the batch headers that the
 // segments have noted, and reads the beginning of two segments: the first, and the one that ends at the earliest time.
 func (t *Timeline) oldestOnDisk(src Source, from cluster.Offset, budget *Budget) (oldestMs int64, _ error) {
-	segments := slices.DeleteFunc(slices.Clone(src.Status.Segments), func(s locallog.SegmentInfo) bool {
-		return s.Bytes == 0 || max(s.Base, from) >= min(s.Next, src.Status.HighWatermark)
-	})
+	segments := src.segmentsFrom(from)
 	if len(segments) == 0 {
 		return 0, nil
 	}
@@ -40,6 +38,24 @@ func (t *Timeline) oldestOnDisk(src Source, from cluster.Offset, budget *Budget)
 		oldestMs = earlier(oldestMs, t.samples[i].oldestMs)
 	}
 	return oldestMs, nil
+}
+
+// segmentsFrom returns the local segments that have readable offsets from one on.
+func (src Source) segmentsFrom(from cluster.Offset) []locallog.SegmentInfo {
+	return slices.DeleteFunc(slices.Clone(src.Status.Segments), func(s locallog.SegmentInfo) bool {
+		return s.Bytes == 0 || max(s.Base, from) >= min(s.Next, src.Status.HighWatermark)
+	})
+}
+
+// diskMayBeOlder reports whether oldestOnDisk, which has just run, may have missed the oldest record. It ignores the
+// offsets below datedByTier.
+func (t *Timeline) diskMayBeOlder(src Source, from, datedByTier cluster.Offset) bool {
+	return slices.ContainsFunc(src.segmentsFrom(from), func(s locallog.SegmentInfo) bool {
+		start, end := max(s.Base, from), min(s.Next, src.Status.HighWatermark)
+		isNoted := s.Base >= from && s.DatedEnd >= end
+		isRead := slices.ContainsFunc(t.samples, func(read sample) bool { return read.from <= start && read.next >= end })
+		return !isNoted && !isRead && end > datedByTier
+	})
 }
 
 // latestStartOf returns a time that a segment's oldest record does not exceed.

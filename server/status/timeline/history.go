@@ -12,7 +12,9 @@ type History struct {
 	OldestRemoteOnlyMs int64 `json:"oldestRemoteOnlyMs,omitempty"`
 	NewestRemoteOnlyMs int64 `json:"newestRemoteOnlyMs,omitempty"`
 	// OldestBoundMs is from objects whose oldest readable record is not known. None of theirs is older.
-	OldestBoundMs   int64 `json:"oldestBoundMs,omitempty"`
+	OldestBoundMs int64 `json:"oldestBoundMs,omitempty"`
+	// MayBeOlder says that some records have no known bound, so one may be older than all these times.
+	MayBeOlder      bool  `json:"mayBeOlder,omitempty"`
 	RemoteOnlyBytes int64 `json:"remoteOnlyBytes,omitempty"`
 }
 
@@ -22,13 +24,18 @@ func (h *History) Add(more History) {
 	h.OldestRemoteOnlyMs = earlier(h.OldestRemoteOnlyMs, more.OldestRemoteOnlyMs)
 	h.NewestRemoteOnlyMs = max(h.NewestRemoteOnlyMs, more.NewestRemoteOnlyMs)
 	h.OldestBoundMs = earlier(h.OldestBoundMs, more.OldestBoundMs)
+	h.MayBeOlder = h.MayBeOlder || more.MayBeOlder
 	h.RemoteOnlyBytes += more.RemoteOnlyBytes
 }
 
 // Report returns h as users see it.
 func (h History) Report() report.History {
 	certain := earlier(h.OldestLocalMs, h.OldestRemoteOnlyMs)
-	out := report.History{OldestMs: earlier(certain, h.OldestBoundMs), RemoteOnlyBytes: &h.RemoteOnlyBytes}
+	out := report.History{
+		OldestMs:        earlier(certain, h.OldestBoundMs),
+		OldestOrEarlier: h.MayBeOlder,
+		RemoteOnlyBytes: &h.RemoteOnlyBytes,
+	}
 	if out.OldestMs != certain {
 		out.OldestOrLater = true
 		out.OldestAtLatestMs = certain
@@ -48,12 +55,13 @@ func (t *Timeline) History(src Source, budget *Budget) (History, error) {
 	if err != nil {
 		return History{}, err
 	}
-	h, err := t.historyOfTier(src, diskStart, budget)
+	tier, err := t.historyOfTier(src, diskStart, budget)
 	if err != nil {
 		return History{}, err
 	}
 	oldest, err := t.oldestOnDisk(src, diskStart, budget)
-	h.Add(History{OldestLocalMs: oldest})
+	h := tier.History
+	h.Add(History{OldestLocalMs: oldest, MayBeOlder: t.diskMayBeOlder(src, diskStart, tier.datedEnd())})
 	return h, err
 }
 
@@ -71,6 +79,16 @@ func (src Source) diskStart() (cluster.Offset, error) {
 type tierHistory struct {
 	History
 	basis tierBasis
+	// leavesDoubt says that an object whose records are on the disk too does not date its oldest one.
+	leavesDoubt bool
+}
+
+// datedEnd returns the offset below which the objects date the records on the disk.
+func (h *tierHistory) datedEnd() cluster.Offset {
+	if h.leavesDoubt {
+		return 0
+	}
+	return h.basis.remoteEnd
 }
 
 type tierBasis struct {
@@ -82,14 +100,14 @@ func basisOf(sum catalog.Summary, logStart, diskStart cluster.Offset) tierBasis 
 	return tierBasis{max(logStart, sum.LogStart), diskStart, sum.RemoteEnd, sum.Generation}
 }
 
-func (t *Timeline) historyOfTier(src Source, diskStart cluster.Offset, budget *Budget) (History, error) {
+func (t *Timeline) historyOfTier(src Source, diskStart cluster.Offset, budget *Budget) (tierHistory, error) {
 	s := src.Status
 	sum, _ := src.Catalog.Summary(s.Partition)
 	if sum.Readable().LiveCount == 0 || (s.WholeLog && !s.ReadsNeedStore) { // a backup may have what compaction removed
-		return History{}, nil
+		return tierHistory{}, nil
 	}
 	if t.tier.basis == basisOf(sum, s.LogStartOffset, diskStart) {
-		return t.tier.History, nil
+		return t.tier, nil
 	}
 	err := t.readTier(src, budget, func(view tierView) error {
 		fresh := tierHistory{basis: basisOf(view.sum, s.LogStartOffset, diskStart)}
@@ -99,7 +117,7 @@ func (t *Timeline) historyOfTier(src Source, diskStart cluster.Offset, budget *B
 		t.tier = fresh
 		return nil
 	})
-	return t.tier.History, err
+	return t.tier, err
 }
 
 func (h *tierHistory) take(r run) bool {
@@ -118,10 +136,12 @@ func (h *tierHistory) take(r run) bool {
 			OldestRemoteOnlyMs: r.oldestMs,
 			OldestBoundMs:      r.boundMs,
 			NewestRemoteOnlyMs: r.newestMs,
+			MayBeOlder:         r.unbounded,
 			RemoteOnlyBytes:    r.objectBytes,
 		})
 	default: // the disk tells more than a bound
 		h.Add(History{OldestLocalMs: r.oldestMs})
+		h.leavesDoubt = h.leavesDoubt || r.unbounded || r.boundMs != 0
 	}
 	return true
 }

@@ -26,6 +26,7 @@ type run struct {
 	objectBytes, segmentBytes int64
 	oldestMs, newestMs        int64
 	boundMs                   int64     // if set, records may be older than oldestMs, but none is older than this
+	unbounded                 bool      // records may be older than both
 	age                       sweep.Age // of the youngest
 	staleAtMs                 int64     // when a future timestamp is reached, which changes age
 }
@@ -45,6 +46,7 @@ func runOf(s catalog.Segment, now time.Time) run {
 	if s.Object.RecordCount > 0 {
 		r.newestMs = newestOf(s.Object.MaxTimestamp, s.UploadedMs)
 		r.oldestMs, r.boundMs = oldestOf(s)
+		r.unbounded = ageIn(segmentobject.TimestampBound(s.Object)) == 0
 	}
 	return r
 }
@@ -69,6 +71,7 @@ func (r *run) extend(next run) {
 	r.segmentBytes += next.segmentBytes
 	r.oldestMs = earlier(r.oldestMs, next.oldestMs)
 	r.boundMs = earlier(r.boundMs, next.boundMs)
+	r.unbounded = r.unbounded || next.unbounded
 	r.newestMs = max(r.newestMs, next.newestMs)
 	r.age.RecordsMs = max(r.age.RecordsMs, next.age.RecordsMs)
 	r.age.UploadedMs = max(r.age.UploadedMs, next.age.UploadedMs)

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -26,6 +27,8 @@ const (
 	day = 24 * time.Hour
 	// Each object of a test has this many offsets, bytes in the log, and bytes in the store.
 	objectOffsets, segmentBytes, objectBytes = 10, 1000, 400
+	// markedFooterBytes is the size of a footer with a bound, whose exponent is the size of the index.
+	markedFooterBytes = 600
 )
 
 var today = time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -78,6 +81,7 @@ func (l *leader) upload(lowest, highest, uploadedMs int64) {
 	s.Base, s.End = sum.RemoteEnd, sum.RemoteEnd+objectOffsets
 	s.Object.MinTimestamp, s.Object.MaxTimestamp = lowest, highest
 	s.Object.RecordCount, s.Object.SegmentBytes, s.Object.ObjectBytes = objectOffsets, segmentBytes, objectBytes
+	s.Object.FooterBytes = markedFooterBytes
 	sum.RemoteEnd = s.End
 	sum.LiveCount++
 	sum.LiveSegmentBytes += segmentBytes
@@ -156,6 +160,10 @@ func shown(oldest, onDisksSince, remoteOnly int64) report.History {
 func TestWhatAHistoryShows(t *testing.T) {
 	trimmed := shown(ago(300), 0, objectBytes)
 	trimmed.OldestOrLater = true
+	orEarlier := func(h report.History) report.History {
+		h.OldestOrEarlier = true
+		return h
+	}
 	for name, c := range map[string]struct {
 		fill func(*leader)
 		want report.History
@@ -176,7 +184,7 @@ func TestWhatAHistoryShows(t *testing.T) {
 		"history in a later segment, which is too far for the first sample": {func(l *leader) {
 			l.write(ago(0), make([]int64, 2000)...)
 			l.write(ago(0), ago(300), ago(200))
-		}, shown(ago(300), ago(300), 0)},
+		}, orEarlier(shown(ago(300), ago(300), 0))},
 		"history that only the segment has noted": {func(l *leader) {
 			l.write(ago(0), ago(1))
 			l.status.Segments[0].OldestPublished = ago(300)
@@ -185,7 +193,7 @@ func TestWhatAHistoryShows(t *testing.T) {
 			l.upload(-1, -1, ago(5))
 			l.upload(1_700_000_000, 1_700_000_001, ago(4))
 			l.write(ago(3), -1, 1_700_000_000)
-		}, shown(ago(5), ago(3), 2*objectBytes)},
+		}, orEarlier(shown(ago(5), ago(3), 2*objectBytes))},
 		"a clock that is ahead": {func(l *leader) {
 			l.upload(ago(9), ago(-9000), ago(8))
 			l.write(ago(0), ago(1))
@@ -214,7 +222,7 @@ func TestWhatAHistoryShows(t *testing.T) {
 }
 
 func TestWhenAnObjectHasOnlyABoundOnItsOldestRecord(t *testing.T) {
-	const marked = 600 // bytes of a footer with a bound, whose exponent is the size of the index
+	const marked = markedFooterBytes
 	for name, c := range map[string]struct {
 		object        request.ObjectSummary
 		oldest, bound int64
@@ -228,6 +236,54 @@ func TestWhenAnObjectHasOnlyABoundOnItsOldestRecord(t *testing.T) {
 		c.object.MinTimestamp = ago(9)
 		oldest, bound := oldestOf(catalog.Segment{Object: c.object})
 		require.Equal(t, []int64{c.oldest, c.bound}, []int64{oldest, bound}, name)
+	}
+}
+
+func TestAnOldestTimestampIsExactOnlyIfEveryRecordIsDated(t *testing.T) {
+	long := slices.Repeat([]int64{ago(1)}, 2000) // too long for a sample
+	// uploadFromDisk gives the long segment an object.
+	uploadFromDisk := func(l *leader, change func(*request.ObjectSummary)) {
+		l.write(ago(0), long...)
+		s := catalog.Segment{State: catalog.Live, UploadedMs: ago(0)}
+		s.End = l.status.HighWatermark
+		s.Object = request.ObjectSummary{MinTimestamp: ago(1), RecordCount: 2000, FooterBytes: markedFooterBytes}
+		change(&s.Object)
+		l.table.Commit(catalog.Edit{Summary: catalog.Summary{RemoteEnd: s.End, LiveCount: 1}, Put: []catalog.Segment{s}})
+	}
+	for name, c := range map[string]struct {
+		fill  func(*leader)
+		exact bool
+	}{
+		"a short segment from before the start": {func(l *leader) { l.write(ago(0), ago(1)) }, true},
+		"a long one":                            {func(l *leader) { l.write(ago(0), long...) }, false},
+		"a long one that its leader has noted": {func(l *leader) {
+			l.write(ago(0), long...)
+			l.status.Segments[0].DatedEnd = 2000
+		}, true},
+		"noted only in part": {func(l *leader) {
+			l.write(ago(0), long...)
+			l.status.Segments[0].DatedEnd = 1999
+		}, false},
+		"noted, but trimmed": {func(l *leader) {
+			l.write(ago(0), long...)
+			l.status.Segments[0].DatedEnd = 2000
+			l.trim(1)
+		}, false},
+		"uploaded": {func(l *leader) { uploadFromDisk(l, func(*request.ObjectSummary) {}) }, true},
+		"uploaded by 0.16": {func(l *leader) {
+			uploadFromDisk(l, func(o *request.ObjectSummary) { o.FooterBytes = 0 })
+		}, false},
+		"uploaded with days of disorder": {func(l *leader) {
+			uploadFromDisk(l, func(o *request.ObjectSummary) { o.IndexBytes = 30 })
+		}, false},
+		"only in an object of 0.16": {func(l *leader) {
+			uploadFromDisk(l, func(o *request.ObjectSummary) { o.FooterBytes = 0 })
+			l.status.Segments, l.diskStart = nil, 2000
+		}, false},
+	} {
+		l := newLeader(t)
+		c.fill(l)
+		require.Equal(t, !c.exact, l.history().Report().OldestOrEarlier, name)
 	}
 }
 
