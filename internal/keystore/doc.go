@@ -4,7 +4,7 @@
 // Owns: the formats of key and trust stores, reloading, handshakes, the principal
 // of a certificate, and the sentence that explains a failure. Goroutines: one per
 // Set, which polls the files, and one while a client reads its files again. Files: it
-// reads the stores that the settings name, and the tls.key beside a tls.crt.
+// reads the stores that the settings name, and the tls.key and ca.crt beside a tls.crt.
 //
 // # Invariants
 //

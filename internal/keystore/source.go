@@ -2,6 +2,7 @@ package keystore
 
 import (
 	"bytes"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -18,6 +19,8 @@ const (
 	storeBytesMax = 16 << 20
 	// A TLS Secret of Kubernetes keeps the certificates and their key in these files.
 	secretCertificates, secretKey = "tls.crt", "tls.key"
+	// secretIssuers has the CAs with which clients verify those certificates. Not every issuer writes it.
+	secretIssuers = "ca.crt"
 	// secretReadsMax bounds the attempts to read one version of such a Secret.
 	secretReadsMax = 5
 )
@@ -78,6 +81,19 @@ func readSecretOnce(location string, read func(string) ([]byte, error)) ([]byte,
 		return nil, errors.New("it changes while it is read")
 	}
 	return []byte(textfile.Text(key) + "\n" + text), nil
+}
+
+// readIssuers returns the CAs of the Secret that has a key store, or nil if there are none.
+func readIssuers(keyStore Source) *x509.CertPool {
+	if filepath.Base(keyStore.Location) != secretCertificates {
+		return nil
+	}
+	data, err := readFile(strings.TrimSuffix(keyStore.Location, secretCertificates) + secretIssuers)
+	issuers := x509.NewCertPool()
+	if err != nil || !issuers.AppendCertsFromPEM([]byte(textfile.Text(data))) {
+		return nil
+	}
+	return issuers
 }
 
 func readFile(name string) ([]byte, error) {

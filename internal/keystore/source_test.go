@@ -82,6 +82,51 @@ func TestASecretIsRenewedWithEachKindOfKey(t *testing.T) {
 	}
 }
 
+func TestARenewalMustFitTheCAOfItsSecret(t *testing.T) {
+	ca, other := issue(t, nil, "ca"), issue(t, nil, "other")
+	first, stranger := issue(t, ca, "node"), issue(t, other, "node")
+	withoutCA := func(own *issued) map[string]string {
+		files := secretOf(ca, own)
+		delete(files, "ca.crt")
+		return files
+	}
+	for name, c := range map[string]struct {
+		before, after map[string]string
+		refused       bool
+	}{
+		"the same CA":            {secretOf(ca, first), secretOf(ca, issue(t, ca, "node")), false},
+		"another issuer":         {secretOf(ca, first), secretOf(ca, stranger), true},
+		"a changed CA":           {secretOf(ca, first), secretOf(other, stranger), false},
+		"an issuer without a CA": {withoutCA(first), withoutCA(stranger), false},
+		"a change to such a one": {secretOf(ca, first), withoutCA(stranger), false},
+		"the clients' CA":        {secretOf(other, first), secretOf(other, issue(t, ca, "node")), false},
+		"only the CA changes":    {secretOf(ca, first), secretOf(other, first), false},
+	} {
+		for _, isTrustStore := range []bool{false, true} {
+			dir := t.TempDir()
+			settings := Settings{KeyStore: Source{Location: dir + "/tls.crt"}}
+			if isTrustStore && c.after["ca.crt"] != "" {
+				settings = secretSettings(dir)
+			}
+			mountSecret(t, dir, c.before)
+			s, err := Open(settings)
+			require.NoError(t, err, name)
+			mountSecret(t, dir, c.after)
+			_, err = s.Reload()
+			if !c.refused {
+				require.NoError(t, err, name)
+				continue
+			}
+			require.ErrorContains(t, err, "ca.crt beside the new certificate rejects it", name)
+			require.True(t, s.current.Load().pair.Leaf.Equal(first.cert))
+			mountSecret(t, dir, secretOf(other, stranger))
+			changed, err := s.Reload()
+			require.NoError(t, err)
+			require.True(t, changed, "the CA has followed")
+		}
+	}
+}
+
 func TestASwapBetweenTwoReadsIsNoFailure(t *testing.T) {
 	ca := issue(t, nil, "ca")
 	old, renewed := secretOf(ca, issue(t, ca, "old")), secretOf(ca, issue(t, ca, "renewed"))
