@@ -61,7 +61,7 @@ var effects = []struct {
 			"internal/disk",
 			// These read what an operator supplies: settings, keys and certificates.
 			"internal/textfile", "internal/keystore", "broker/security/sasl", "broker/security/clientauth",
-			"tiering/objstore/minio", "tiering/objstore/httpstore", "admin/configfile",
+			"tiering/objstore/awschain", "tiering/objstore/httpstore", "admin/configfile",
 			// This makes links, before the node opens its directories.
 			"admin/datadirs",
 			// This reads the cgroup's limit.

@@ -6,5 +6,5 @@
 // anonymous. Open trims the white space around the clouds' environment variables, for the whole process.
 //
 // Owns: Config and Open. May not touch: objects. Goroutines: none. Errors:
-// *objstore.Error, and objstore.ErrInvalidURL.
+// *objstore.Error, objstore.ErrInvalidURL and awschain.ErrCABundle.
 package drivers

@@ -19,6 +19,8 @@ import (
 
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/httpstore"
+	"strandline/tiering/objstore/minio"
+	"strandline/tiering/objstore/s3"
 )
 
 func TestEndpointThatOffersHTTP2(t *testing.T) {
@@ -53,6 +55,28 @@ func TestEndpointThatOffersHTTP2(t *testing.T) {
 			"not for localhost")
 		require.Contains(t, objstore.Remedy(probe(strings.Replace(server.URL, "https", "http", 1))), "write https://")
 	})
+}
+
+func TestABadCABundleIsNamed(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(dir+"/empty", nil, 0o600))
+	require.NoError(t, os.WriteFile(dir+"/garbled", []byte("-----BEGIN CERTIFICATE-----\nx"), 0o600))
+	cfg := httpstore.Config{
+		Bucket:          "bucket",
+		Endpoint:        "https://store.test",
+		AccessKeyID:     "key",
+		SecretAccessKey: "secret",
+	}
+	for _, name := range []string{"/empty", "/garbled", "/missing"} {
+		t.Setenv("AWS_CA_BUNDLE", dir+name)
+		_, sdkErr := s3.Open(t.Context(), cfg)
+		_, minioErr := minio.Open(t.Context(), cfg)
+		for _, err := range []error{sdkErr, minioErr} {
+			require.ErrorContains(t, err, dir+name)
+			require.NotErrorIs(t, err, objstore.ErrAccess)
+			require.Regexp(t, "^AWS_CA_BUNDLE cannot be used", err.Error())
+		}
+	}
 }
 
 func TestACertificateThatMacOSRejectsIsNotTrusted(t *testing.T) {

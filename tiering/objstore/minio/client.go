@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"os"
 
 	miniogo "github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"strandline/tiering/objstore"
+	"strandline/tiering/objstore/awschain"
 	"strandline/tiering/objstore/httpstore"
 	"strandline/tiering/objstore/s3proto"
 )
@@ -57,21 +57,15 @@ func newClient(session *s3proto.Session, keys *credentials.Credentials) (*miniog
 
 // caBundle returns the system's root CAs plus AWS_CA_BUNDLE. Nil means the system's roots alone.
 func caBundle() (*x509.CertPool, error) {
-	name := os.Getenv("AWS_CA_BUNDLE")
-	if name == "" {
-		return nil, nil
-	}
-	pem, err := os.ReadFile(name)
-	if err != nil {
-		return nil, fmt.Errorf("AWS_CA_BUNDLE: %w", err)
+	pem, err := awschain.ReadCABundle()
+	if pem == nil {
+		return nil, err
 	}
 	pool, err := x509.SystemCertPool()
 	if err != nil {
 		pool = x509.NewCertPool()
 	}
-	if !pool.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("AWS_CA_BUNDLE: %s holds no certificate in PEM format", name)
-	}
+	pool.AppendCertsFromPEM(pem)
 	return pool, nil
 }
 

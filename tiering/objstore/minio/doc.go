@@ -2,7 +2,7 @@
 // stores, on minio-go. It is an independent alternative to the AWS SDK driver,
 // with the same behaviour.
 //
-// Owns: the client and its connections. Files: it reads AWS_CA_BUNDLE. It
+// Owns: the client and its connections. It
 // retries nothing (the guard does) and buffers no body: a body with a known checksum is
 // read once, payloads are not signed (the checksum header is).
 //

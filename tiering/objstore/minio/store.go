@@ -2,6 +2,7 @@ package minio
 
 import (
 	"context"
+	"errors"
 	"io"
 	"iter"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	miniogo "github.com/minio/minio-go/v7"
 
 	"strandline/tiering/objstore"
+	"strandline/tiering/objstore/awschain"
 	"strandline/tiering/objstore/httpstore"
 	"strandline/tiering/objstore/s3proto"
 )
@@ -30,7 +32,9 @@ func Open(ctx context.Context, cfg httpstore.Config) (*Store, error) {
 		return nil, err
 	}
 	client, err := newClient(session, keys)
-	if err != nil {
+	if errors.Is(err, awschain.ErrCABundle) {
+		return nil, err
+	} else if err != nil {
 		return nil, &objstore.Error{Bucket: cfg.Bucket, Endpoint: cfg.Endpoint, Class: objstore.ErrInvalid, Cause: err}
 	}
 	s := &Store{Session: session, client: client}
