@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -18,8 +17,7 @@ import (
 	"strandline/internal/quantity"
 )
 
-const PositionHelp = "earliest (or beginning), latest (or end), an offset, now, an age such as -1h, " +
-	quantity.TimeHelp
+const PositionHelp = "earliest (or beginning), latest (or end), an offset, " + quantity.TimeOrAgeHelp
 
 // The names that Kafka's tools, kcat and librdkafka use for the two ends of a log.
 var (
@@ -52,7 +50,7 @@ func (fl *Flags) ParsePosition(flag, value string) (Position, error) {
 	if offset, err := strconv.ParseInt(value, 10, 64); err == nil && offset >= 0 {
 		return Position{AtOffset, offset}, nil
 	}
-	at, err := parseTimeOrAge(value)
+	at, err := quantity.ParseTimeOrAge(value, time.Now())
 	if errors.Is(err, quantity.ErrNotATime) {
 		err = errors.New("want " + PositionHelp)
 	}
@@ -67,19 +65,6 @@ func (fl *Flags) ParsePosition(flag, value string) (Position, error) {
 			flag, value)
 	}
 	return Position{AtTime, ms}, nil
-}
-
-// parseTimeOrAge also takes now, and a time before that, such as -1h. A number without a unit is no age.
-func parseTimeOrAge(value string) (time.Time, error) {
-	if strings.EqualFold(value, "now") {
-		return time.Now(), nil
-	}
-	text, isAge := strings.CutPrefix(value, "-")
-	if !isAge || !strings.ContainsFunc(text, unicode.IsLetter) {
-		return quantity.ParseTime(value)
-	}
-	age, err := quantity.ParseDuration(text)
-	return time.Now().Add(-age), err
 }
 
 func (p Position) ClientOffset() kgo.Offset {

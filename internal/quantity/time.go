@@ -7,10 +7,14 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 )
 
 // TimeHelp names the forms of ParseTime in help texts and messages.
 const TimeHelp = "a date such as 2026-03-01 (00:00 UTC), a time with a zone such as 2026-01-31T08:00Z, or @unix-ms"
+
+// TimeOrAgeHelp names the forms of ParseTimeOrAge.
+const TimeOrAgeHelp = "now, an age such as -1h, " + TimeHelp
 
 var (
 	// ErrNotATime reports text that does not resemble a time. A caller that takes other forms too can list them.
@@ -34,6 +38,23 @@ func ParseTime(text string) (time.Time, error) { return parseTime(text, true) }
 
 // ParseTimeInUTC is like ParseTime, but a time without a zone is in UTC. It is for a form field that says so.
 func ParseTimeInUTC(text string) (time.Time, error) { return parseTime(text, false) }
+
+// ParseTimeOrAge is like ParseTime, but also takes now, and a time before that, such as -1h. A number without a unit
+// is no age.
+func ParseTimeOrAge(text string, now time.Time) (time.Time, error) {
+	if IsNow(text) {
+		return now, nil
+	}
+	length, isAge := strings.CutPrefix(text, "-")
+	if !isAge || !strings.ContainsFunc(length, unicode.IsLetter) {
+		return ParseTime(text)
+	}
+	age, err := ParseDuration(length)
+	return now.Add(-age), err
+}
+
+// IsNow reports whether text names the present.
+func IsNow(text string) bool { return strings.EqualFold(text, "now") }
 
 func parseTime(text string, needsZone bool) (time.Time, error) {
 	text = strings.TrimSpace(text)

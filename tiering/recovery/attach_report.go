@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"strandline/internal/cluster"
@@ -96,8 +97,10 @@ func (lossError) Is(target error) bool { return target == errDataLossNotAccepted
 
 // ParseAsOf returns the time of --as-of in milliseconds since 1970. It refuses what looks like Unix seconds.
 func ParseAsOf(text string) (int64, error) {
-	at, err := quantity.ParseTime(text)
-	if err != nil {
+	at, err := quantity.ParseTimeOrAge(text, time.Now())
+	if errors.Is(err, quantity.ErrNotATime) {
+		return 0, fmt.Errorf("%w; or now, or an age such as -1h", err)
+	} else if err != nil {
 		return 0, err
 	}
 	if at.UnixMilli() < 1e10 {

@@ -2,6 +2,8 @@ package recovery
 
 import (
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -18,6 +20,18 @@ func TestAsOfTakesBackThePlansTimes(t *testing.T) {
 		_, err := ParseAsOf(text)
 		require.Error(t, err, text)
 	}
+}
+
+func TestAsOfTakesNowAndAges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for text, age := range map[string]time.Duration{"now": 0, "NOW": 0, "-90m": 90 * time.Minute} {
+			ms, err := ParseAsOf(text)
+			require.NoError(t, err)
+			require.Equal(t, time.Now().Add(-age).UnixMilli(), ms, text)
+		}
+		_, err := ParseAsOf("-5")
+		require.ErrorContains(t, err, "or now, or an age")
+	})
 }
 
 func TestATimeNeedsAZoneButNoSeconds(t *testing.T) {

@@ -22,7 +22,7 @@ func (a *attachFlags) addTo(cmd *cobra.Command) {
 	f.StringVar(&a.url, "attach", "", "with --dev, serve the topics in another cluster's object store at `URL`")
 	f.StringArrayVar(&a.request.Names, "topic", nil, "attach only this `TOPIC`; may be given several times")
 	f.StringVar(&a.asOf, "as-of", "",
-		"freeze the attached topics at this `TIME`: "+quantity.TimeHelp)
+		"freeze the attached topics at this `TIME`: "+quantity.TimeOrAgeHelp)
 	f.BoolVar(&a.request.Writable, "writable", false,
 		"attach as a branch, whose topics take writes that stay on this broker's disk")
 	f.BoolVar(&a.request.AcceptLoss, "accept-loss", false,

@@ -53,7 +53,7 @@ func newTierAttach(c *client.Flags) *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringArrayVar(&r.Names, "topic", nil, "attach only this `TOPIC`; may be given several times")
-	f.StringVar(&asOf, "as-of", "", "freeze the topics at this `TIME`: "+quantity.TimeHelp)
+	f.StringVar(&asOf, "as-of", "", "freeze the topics at this `TIME`: "+quantity.TimeOrAgeHelp)
 	f.BoolVar(&r.Writable, "writable", false,
 		"make this cluster a branch, whose topics take writes that stay on its disks")
 	f.BoolVar(&r.Execute, "execute", false, "carry the plan out")

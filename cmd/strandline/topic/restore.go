@@ -15,6 +15,7 @@ import (
 	"strandline/admin/output"
 	"strandline/admin/restore"
 	"strandline/admin/usage"
+	"strandline/internal/quantity"
 	"strandline/metadata/config"
 	"strandline/tiering/recovery"
 )
@@ -121,7 +122,7 @@ func (f *restoreFlags) parseTimes(given func(flag string) bool) (err error) {
 	switch {
 	case r.AsOfMs > time.Now().UnixMilli():
 		return usage.Errorf("--as-of %s is in the future; check its zone, or leave it out to list the times", f.asOf)
-	case f.until == "now":
+	case quantity.IsNow(f.until):
 		r.UntilMs = restore.UntilNow
 	case given("until"):
 		if r.UntilMs, err = recovery.ParseAsOf(f.until); err != nil {
