@@ -30,6 +30,7 @@ func Reference(cmd *cobra.Command) string {
 	}
 	section("Aliases", "  "+strings.Join(cmd.Aliases, ", "))
 	section("Examples", cmd.Example)
+	hideValuesOfSwitches(cmd)
 	section(flagsTitle, cmd.LocalFlags().FlagUsagesWrapped(referenceColumns))
 	b.WriteString("```\n" + ReferenceIndex(cmd))
 	for _, sub := range cmd.Commands() {

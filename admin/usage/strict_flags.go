@@ -18,8 +18,29 @@ var overridableFlags = []string{"output", "timeout", "interval", "metrics"}
 
 // MakeFlagsStrict mends two habits of the flag library, in a command and all its subcommands. A flag that is no list
 // refuses a second value, which would silently replace the first. An integer reads 010 as ten, not as octal.
-// A program calls it once, when its tree of commands is complete.
-func MakeFlagsStrict(cmd *cobra.Command) {
+// The help shows switches without a value. A program calls it once, when its tree of commands is complete.
+func MakeFlagsStrict(root *cobra.Command) {
+	makeStrict(root)
+	usual := root.UsageFunc()
+	root.SetUsageFunc(func(cmd *cobra.Command) error { // Cobra adds --help only when a command runs
+		hideValuesOfSwitches(cmd)
+		return usual(cmd)
+	})
+}
+
+// hideValuesOfSwitches keeps the flag library from printing [=true|false]. It does that for a value that has the
+// method IsBoolFlag, which parsing does not need.
+func hideValuesOfSwitches(cmd *cobra.Command) {
+	hide := func(f *pflag.Flag) {
+		if _, isSwitch := f.Value.(interface{ IsBoolFlag() bool }); isSwitch {
+			f.Value = struct{ pflag.Value }{f.Value}
+		}
+	}
+	cmd.LocalFlags().VisitAll(hide)
+	cmd.InheritedFlags().VisitAll(hide)
+}
+
+func makeStrict(cmd *cobra.Command) {
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError) // holds a flag once, even if both sets have it
 	flags.AddFlagSet(cmd.Flags())
 	flags.AddFlagSet(cmd.PersistentFlags())
@@ -36,7 +57,7 @@ func MakeFlagsStrict(cmd *cobra.Command) {
 		}
 	})
 	for _, sub := range cmd.Commands() {
-		MakeFlagsStrict(sub)
+		makeStrict(sub)
 	}
 }
 

@@ -1,6 +1,7 @@
 package usage
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
@@ -22,4 +23,24 @@ func TestOnlyAValueOfTheCommandLineIsFinal(t *testing.T) {
 func TestAConfigTakesOneValue(t *testing.T) {
 	require.NoError(t, CheckConfigsAgree([]string{"a=1", "b=2", "a=1"}))
 	require.ErrorContains(t, CheckConfigsAgree([]string{"a=1", "b=2", "a=2"}), "already given as 'a=1'")
+}
+
+func TestTheHelpShowsSwitchesWithoutAValue(t *testing.T) {
+	for _, line := range []string{"--help", "sub --help", "help sub", "completion bash --help"} {
+		root, sub := &cobra.Command{
+			Use:     "x",
+			Version: "1",
+		}, &cobra.Command{
+			Use: "sub",
+			Run: func(*cobra.Command, []string) {},
+		}
+		root.AddCommand(sub)
+		MakeFlagsStrict(root)
+		var help strings.Builder
+		root.SetOut(&help)
+		root.SetArgs(strings.Fields(line))
+		require.NoError(t, root.Execute())
+		require.Contains(t, help.String(), "-h, --help  ", line)
+		require.NotContains(t, help.String()+Reference(root), "[=", line)
+	}
 }
