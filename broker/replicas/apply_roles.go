@@ -3,6 +3,7 @@ package replicas
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync/atomic"
 
@@ -29,7 +30,7 @@ type roleState struct {
 	mayLead   bool             // whether this broker was allowed to lead then (M1)
 	mirror    bool             // whether the topic was a mirror topic then
 	notified  partition.Leadership
-	promoting bool           // a goroutine runs promote
+	promoting atomic.Bool    // a goroutine runs finishRoleChange; reading it needs no lock
 	hole      cluster.Offset // the first offset of a lost segment, or NoOffset
 	heal      *healPlan      // set until a replica that was reopened for healing has a role
 	// incomplete is true if records were found missing after the broker registered. It needs no lock.
@@ -70,8 +71,7 @@ func (m *Manager) applyLatestRole(r *replica) error {
 	r.role.Lock()
 	defer r.role.Unlock()
 	finish, err := m.beginRole(r)
-	if finish != nil && !r.role.promoting {
-		r.role.promoting = true
+	if finish != nil && r.role.promoting.CompareAndSwap(false, true) {
 		m.workers.Go(func() { m.finishRoleChange(r) })
 	}
 	return err
@@ -179,7 +179,7 @@ func (m *Manager) finishRoleChange(r *replica) {
 		r.role.Lock()
 		finish, err := m.beginRole(r)
 		done := finish == nil && err == nil
-		r.role.promoting = !done
+		r.role.promoting.Store(!done)
 		r.role.Unlock()
 		if finish != nil {
 			err = finish(m.ctx)
@@ -201,6 +201,22 @@ func (m *Manager) finishRoleChange(r *replica) {
 			return
 		}
 	}
+}
+
+// StoreWait names the reason and the remedy while replicas cannot lead before they have read the object store.
+// Otherwise it returns "". It never waits for I/O.
+func (m *Manager) StoreWait() string {
+	img, waiting := m.cfg.Watch.Image(), 0
+	for tp, r := range m.hosted.all() {
+		if _, want, ok := img.Partition(tp); ok && want.Leader == m.self && r.p != nil && r.role.promoting.Load() {
+			waiting++
+		}
+	}
+	if waiting == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d partitions wait for the object store, because their logs lack records that it has, "+
+		"as after a restore; make the store available, and they go on by themselves", waiting)
 }
 
 // notifyRoleChanged notifies Config.Replication of a new leader or epoch; r.role is locked.

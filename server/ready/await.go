@@ -14,12 +14,19 @@ import (
 // ready anyway. The wait is bounded because they may depend on other brokers.
 const peersTimeout = 2 * time.Second
 
+// quietWait is how long a start may wait for its partitions before it says why.
+const quietWait = 2 * time.Second
+
 // Broker is a broker that the controller has just unfenced.
 type Broker struct {
 	Clustered func() bool
 	// Servable reports whether the partitions that the broker leads can serve clients, except those whose logs did not
 	// open.
 	Servable func() (ok bool, unopened []string, starved int)
+	// Obstacle says why the partitions are not servable and what ends that, or returns "".
+	Obstacle func() string
+	// ShowObstacle is given the Obstacle while that keeps clients out, and "" afterwards.
+	ShowObstacle func(string)
 	// Serve starts to accept clients. It is called once.
 	Serve func() error
 	// Settled reports whether the coordinators are loaded, or have been waited for long enough.
@@ -33,12 +40,16 @@ type Broker struct {
 // It starts serving clients earlier, without waiting for the coordinators or for logs that failed to open, which may
 // never open.
 func Await(ctx context.Context, b Broker) error {
-	var served time.Time
+	var (
+		served time.Time
+		logged bool
+	)
 	for unfenced := time.Now(); ; {
 		clustered := b.Clustered()
 		servable, unopened, _ := b.Servable()
 		// In a multi-node cluster, start serving at once, because the other brokers already direct clients to this broker.
 		if (servable || clustered) && served.IsZero() {
+			b.ShowObstacle("")
 			if err := b.Serve(); err != nil {
 				return err
 			}
@@ -47,6 +58,14 @@ func Await(ctx context.Context, b Broker) error {
 				const message = "clients are served, but partitions cannot be opened: the broker is ready once they are gone or can be read"
 				const remedy = "each partition's own error says what loses least; otherwise bring their folders back from a copy and restart, or delete the topics, which also deletes their other partitions and their tier"
 				b.Logger.Error(message, "partitions", strings.Join(unopened, "; "), "remedy", remedy)
+			}
+		}
+		if served.IsZero() && time.Since(unfenced) >= quietWait {
+			obstacle := b.Obstacle()
+			b.ShowObstacle(obstacle)
+			if obstacle != "" && !logged {
+				logged = true
+				b.Logger.Error("the broker serves no client yet", "reason", obstacle)
 			}
 		}
 		if servable && !b.Coordinates.Load() {

@@ -3,6 +3,8 @@ package ready
 import (
 	"context"
 	"log/slog"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -29,17 +31,29 @@ func TestWhenABrokerServesAndIsReady(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), never)
 				defer cancel()
 				began := time.Now()
-				var served []time.Duration
+				var (
+					served []time.Duration
+					shown  []string
+					log    strings.Builder
+				)
 				err := Await(ctx, Broker{
-					Clustered:   func() bool { return c.clustered },
-					Coordinates: new(atomic.Bool),
-					Logger:      slog.New(slog.DiscardHandler),
-					Servable:    func() (bool, []string, int) { return time.Since(began) >= c.servable, c.unopened, 1 },
-					Serve:       func() error { served = append(served, time.Since(began)); return nil },
-					Settled:     func(waited time.Duration) bool { return waited >= c.loads },
+					Clustered:    func() bool { return c.clustered },
+					Coordinates:  new(atomic.Bool),
+					Logger:       slog.New(slog.NewTextHandler(&log, nil)),
+					Obstacle:     func() string { return "the store is down" },
+					ShowObstacle: func(text string) { shown = append(shown, text) },
+					Servable:     func() (bool, []string, int) { return time.Since(began) >= c.servable, c.unopened, 1 },
+					Serve:        func() error { served = append(served, time.Since(began)); return nil },
+					Settled:      func(waited time.Duration) bool { return waited >= c.loads },
 				})
 				require.Equal(t, c.readyAt == never, err != nil)
 				require.Len(t, served, 1)
+				if c.serves > quietWait {
+					require.Equal(t, []string{"the store is down", ""}, slices.Compact(shown))
+					require.Equal(t, 1, strings.Count(log.String(), "the store is down"))
+				} else {
+					require.NotContains(t, log.String(), "the store is down")
+				}
 				require.InDelta(t, c.serves.Seconds(), served[0].Seconds(), 0.2)
 				require.InDelta(t, c.readyAt.Seconds(), time.Since(began).Seconds(), 0.2)
 			})

@@ -128,6 +128,8 @@ func TestWhenANodeWithoutABrokerIsReady(t *testing.T) {
 		requireUnready("quorum-has-no-leader")
 		k.r.Serving = func() bool { return false }
 		requireUnready("starting-or-stopping")
+		k.r.ShowStartObstacle("the store is down")
+		require.Equal(k, []string{"the broker is starting: the store is down"}, k.r.Readiness().Reasons)
 		k.meta.waiting = "no voter answers"
 		requireUnready("waiting-for-the-quorum")
 	})

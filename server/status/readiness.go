@@ -42,6 +42,9 @@ func (r *Reporter) Readiness() admin.Readiness {
 	return state
 }
 
+// ShowStartObstacle sets what readiness says while a start waits, or clears it with "". It must name no topic.
+func (r *Reporter) ShowStartObstacle(text string) { r.startObstacle.Store(&text) }
+
 // readiness returns the node's readiness, with its reasons as unredacted findings.
 func (r *Reporter) readiness() (state admin.Readiness, found []finding.Finding) {
 	if reason := r.Meta.Waiting(); reason != "" {
@@ -52,11 +55,15 @@ func (r *Reporter) readiness() (state admin.Readiness, found []finding.Finding) 
 		}}
 	}
 	if !r.Serving() {
-		return admin.Readiness{Tier: tierStarting}, []finding.Finding{{
-			Code:  "starting-or-stopping",
-			Text:  "the broker is starting or stopping",
-			Fixed: true,
-		}}
+		text := "the broker is starting or stopping"
+		if obstacle := r.startObstacle.Load(); obstacle != nil && *obstacle != "" {
+			text = "the broker is starting: " + *obstacle
+		}
+		return admin.Readiness{
+			Tier: tierStarting,
+		}, []finding.Finding{
+			{Code: "starting-or-stopping", Text: text, Fixed: true},
+		}
 	}
 	state = admin.Readiness{Ready: true, Tier: r.tierState()}
 	note := func(code finding.Code, check ReadinessCheck) {

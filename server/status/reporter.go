@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net/url"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/singleflight"
@@ -97,15 +98,16 @@ type Reporter struct {
 	Replicas *replicas.Manager
 	Parts    *BrokerParts
 
-	joined     sync.Map // ids of the configured voters that have been members since this process started
-	traffic    trafficMeter
-	timestamps recentCache[Position, time.Time]
-	searches   recordSearches
-	panics     ratelimit.Log
-	inodeCount singleflight.Group // keeps calls from piling up on a disk that hangs
-	loadPlans  singleflight.Group
-	strays     strayFolders
-	timelines  timelines
+	startObstacle atomic.Pointer[string] // see ShowStartObstacle
+	joined        sync.Map               // ids of the configured voters that have been members since this process started
+	traffic       trafficMeter
+	timestamps    recentCache[Position, time.Time]
+	searches      recordSearches
+	panics        ratelimit.Log
+	inodeCount    singleflight.Group // keeps calls from piling up on a disk that hangs
+	loadPlans     singleflight.Group
+	strays        strayFolders
+	timelines     timelines
 }
 
 // BrokerParts holds the broker components that a Reporter queries. They are accessed only while the broker is serving.

@@ -182,7 +182,7 @@ func (h *storeHealth) recordOutcomeLocked(err error) {
 		h.down = true
 	case err != nil && !h.down:
 		h.down = true
-		h.logger.Error("the object store cannot be used; local reads and writes go on, uploads wait",
+		h.logger.Error("the object store cannot be used; uploads wait, as does all that needs its records",
 			"endpoint", where.Endpoint, "bucket", where.Bucket, "prefix", where.Prefix,
 			"error", err, "remedy", objstore.Remedy(err))
 	case ok && h.down:
