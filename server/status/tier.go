@@ -9,6 +9,7 @@ import (
 
 	"strandline/admin/report"
 	"strandline/broker/partition"
+	"strandline/broker/replicas"
 	"strandline/internal/cluster"
 	"strandline/internal/finding"
 	"strandline/tiering/archive"
@@ -92,8 +93,8 @@ func (r *Reporter) localTierStatus(topic cluster.TopicID) report.Tier {
 			o.SealsBy = r.sealDeadline(&o)
 			_, waiting := r.Parts.CopyLimit.State()
 			t.Upload = predictUpload(o, uploadError.Text != "" || !store.OK, waiting > 0, now)
-			if o.StaysTail != nil {
-				t.Tails = []report.Tail{{Broker: r.Self, Reason: tailReason(o.StaysTail)}}
+			if reason := tailReason(&o, &store); reason != "" {
+				t.Tails = []report.Tail{{Broker: r.Self, Reason: reason}}
 			}
 		}
 		sweepError := r.updated(sweeping[s.Partition])
@@ -197,9 +198,17 @@ func addGuardProblem(s *report.Store, problem finding.Finding) {
 	s.LastErrorFindings = slices.Insert(others, 0, problem)
 }
 
-func tailReason(err error) string {
-	if errors.Is(err, partition.ErrRemote) || errors.Is(err, partition.ErrRemoteTimeout) {
+// tailReason says why a replica that should have a whole log has none, or returns "". Replicas copy their logs one at a
+// time, so most have no failure of their own while the store hangs.
+func tailReason(o *replicas.ReplicaReport, store *archive.StoreStatus) string {
+	awaitsCopy := o.Settings.KeepsWholeLogs && !o.Status.WholeLog && o.Status.ReadsNeedStore
+	switch err := o.StaysTail; {
+	case errors.Is(err, partition.ErrRemote), errors.Is(err, partition.ErrRemoteTimeout):
 		return "the store cannot be read: " + location.Describe(err).Text
+	case err != nil:
+		return err.Error()
+	case awaitsCopy && !store.OK && store.LastError.Text != "":
+		return "the store cannot be used: " + store.LastError.Text
 	}
-	return err.Error()
+	return ""
 }

@@ -1,12 +1,15 @@
 package status
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"strandline/admin/report"
+	"strandline/broker/replicas"
 	"strandline/internal/finding"
+	"strandline/tiering/archive"
 	"strandline/tiering/location"
 )
 
@@ -51,4 +54,19 @@ func TestAProblemOfTheGuardReplacesTheErrorsThatItExplains(t *testing.T) {
 		addGuardProblem(&store, problem)
 		require.Equal(t, want, joinTexts(store.LastErrorFindings))
 	}
+}
+
+func TestATailIsNamedBeforeItsTurnWhileTheStoreFails(t *testing.T) {
+	var tail replicas.ReplicaReport
+	tail.Settings.KeepsWholeLogs, tail.Status.ReadsNeedStore = true, true
+	hangs := &archive.StoreStatus{LastError: finding.Finding{Text: "it hangs"}}
+	require.Equal(t, "the store cannot be used: it hangs", tailReason(&tail, hangs))
+	require.Empty(t, tailReason(&tail, &archive.StoreStatus{OK: true, LastError: hangs.LastError}))
+	require.Empty(t, tailReason(&tail, &archive.StoreStatus{}), "no probe has ended")
+
+	whole, limited, failed := tail, tail, tail
+	whole.Status.WholeLog, limited.Settings.KeepsWholeLogs, failed.StaysTail = true, false, errors.New("no room")
+	require.Empty(t, tailReason(&whole, hangs))
+	require.Empty(t, tailReason(&limited, hangs))
+	require.Equal(t, "no room", tailReason(&failed, hangs))
 }
