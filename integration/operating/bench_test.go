@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -193,6 +194,35 @@ func TestBenchMeasuresApacheKafka(t *testing.T) {
 		startBench(t, k.Addr, "--topic t --duration 2s").result(0, "")
 	}
 	startBench(t, k.Addr, "--replay").result(1, "tiered topic for --replay")
+	t.Run("topic describe", func(t *testing.T) { requireOutlineOfATopic(t, k.Addr) }) // spares the start of another Kafka
+}
+
+// requireOutlineOfATopic checks what `topic describe` shows of Apache Kafka, which has no status requests.
+func requireOutlineOfATopic(t *testing.T, bootstrap string) {
+	run := func(line string) (string, error) {
+		cmd := exec.CommandContext(t.Context(), kit.Binary(t), strings.Fields(line+" -b "+bootstrap)...)
+		cmd.Stdin = strings.NewReader("a\nb\n")
+		said, err := cmd.CombinedOutput()
+		return string(said), err
+	}
+	said, err := run("topic create orders --config retention.ms=86400000")
+	require.NoError(t, err, said)
+	kit.Eventually(t, time.Minute, "the topic has a leader that answers", func() bool {
+		said, err = run("topic describe orders")
+		return err == nil && regexp.MustCompile(`\n0 +1 +0 +0 `).MatchString(said)
+	})
+	said, err = run("produce orders")
+	require.NoError(t, err, said)
+
+	said, err = run("topic describe orders")
+	require.NoError(t, err, said)
+	require.Regexp(t, `\nretention.ms +86400000 `, said)
+	require.Regexp(t, `\n0 +1 +0 +2 +1 +1\n`, said)
+	require.Regexp(t, `oldest timestamp +unknown: the broker is no Strandline broker`, said)
+	require.Contains(t, said, "only a Strandline broker reports them")
+	said, err = run("topic describe orders -o json")
+	require.NoError(t, err, said)
+	require.Contains(t, said, `"logStartOffset":0,"highWatermark":2`)
 }
 
 func TestBenchReplaysFromKafkasTier(t *testing.T) {
