@@ -18,8 +18,9 @@ func (p *planner) waysPastNameInUse(t *foundTopic) (text string) {
 		text += "To recover the other topics first, name them with --topic. "
 	}
 	// Once the operator has deleted the existing topic, the name would choose that one, as the last deleted.
-	return text + fmt.Sprintf("Getting the old topic itself back costs all records of the present one: "+
-		"if those may go, stop its clients and run `strandline topic delete %s`. Then --topic %s brings back %s",
+	return text + fmt.Sprintf("Getting the old topic itself back costs all records of the present one, "+
+		`unless you export them as in "A client has created the topic again" in docs/undo.md. `+
+		"Stop its clients and run `strandline topic delete %s`. Then --topic %s brings back %s",
 		t.Name, t.ID, t.description())
 }
 
