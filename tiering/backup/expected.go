@@ -116,6 +116,11 @@ func (w *Writer) hasOverdueContent(id Series) (overdue bool, _ error) {
 // IsOverdue reports whether a change of that time should be in the store by now: it precedes this broker's start, or
 // has missed two rounds of writes. A young cluster has no such change.
 func (w *Writer) IsOverdue(changedMs int64) bool {
-	age := w.cfg.Now().Sub(time.UnixMilli(changedMs))
-	return changedMs < w.cfg.Started.UnixMilli() || age > 2*max(saveInterval, w.cfg.Broker.TierManifestEvery)
+	return changedMs < w.cfg.Started.UnixMilli() || w.IsOverdueSinceStart(changedMs)
+}
+
+// IsOverdueSinceStart reports whether a change of that time has missed two rounds of writes since this broker's start.
+func (w *Writer) IsOverdueSinceStart(changedMs int64) bool {
+	waited := w.cfg.Now().Sub(time.UnixMilli(max(changedMs, w.cfg.Started.UnixMilli())))
+	return waited > 2*max(saveInterval, w.cfg.Broker.TierManifestEvery)
 }

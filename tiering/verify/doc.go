@@ -17,7 +17,8 @@
 //     may clear its own finding of an object that no replica can repair.
 //   - Y6 A manifest or backup object is missing if the store has neither the last one that its writer
 //     knows of, nor a later one. Without that knowledge, any version will do, and one is demanded only
-//     once it is overdue. The report names the writers that did not answer.
+//     once it is overdue. A restart starts that time anew for a recovered partition.
+//     The report names the writers that did not answer.
 //   - Y7 A part of the journal is missing if two listings in a row show the same gap after a partition's segments.
 //     Nothing shows the loss of the newest objects until a later one follows them.
 //

@@ -110,6 +110,11 @@ func (ve *verification) isManifestOverdue(tp cluster.TopicPartition) bool {
 		return found && ve.Backup.IsOverdue(last.ChangedMs)
 	}
 	for s, err := range ve.Catalog.Live(tp, sum.Floor) {
+		// A recovery has restored this segment, and the journal may have been all that the store had of the partition.
+		// Its leader then writes the first manifest, which a restart puts off.
+		if err == nil && s.StartEpoch > s.LeaderEpoch {
+			return ve.Backup.IsOverdueSinceStart(s.ChangedMs)
+		}
 		return err == nil && ve.Backup.IsOverdue(s.ChangedMs)
 	}
 	t, exists := ve.Image().TopicByID(tp.Topic)
