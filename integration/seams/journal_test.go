@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -161,6 +162,33 @@ func TestATrimJustBeforeAStopOfAllBrokersLasts(t *testing.T) {
 		d.replace()
 		d.recover()
 		require.Equal(t, []string{"kept"}, d.values("t"))
+	}, withRareRounds)
+}
+
+func TestVerifyMissesNoManifestAfterARecoveryAndARestart(t *testing.T) {
+	withFaults(t, 1, func(t *testing.T, d *damaged) {
+		d.journal("kept")
+		d.faults.Add(faultstore.Rule{Verb: objstore.VerbPut, Key: "manifest-*", Class: objstore.ErrAccess})
+		d.replace()
+		d.recover()
+		d.restart()
+		require.Empty(t, d.bad())
+		d.pass(2 * time.Minute)
+		require.Len(t, d.bad(), 1, "the manifest is overdue by now")
+	}, withJournal)
+}
+
+func TestThePlanNamesATransactionThatTheJournalLeavesOpen(t *testing.T) {
+	withFaults(t, 1, func(t *testing.T, d *damaged) {
+		d.create("other", 1, "cleanup.policy", "delete")
+		committed := d.newProducer(new("committed"))
+		d.put(committed, "committed")
+		d.produce(d.newProducer(new("open")), "other", 0, time.Now(), []kmsg.Record{{}})
+		d.endTransaction(committed, true)
+		d.stopTogether()
+		d.replace()
+		warnings := strings.Join(d.dryRun().Warnings, "\n")
+		require.Contains(t, warnings, "are aborted in other-0. ")
 	}, withRareRounds)
 }
 

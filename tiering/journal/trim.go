@@ -2,11 +2,13 @@ package journal
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"strandline/broker/partition"
 	"strandline/internal/chans"
 	"strandline/internal/cluster"
+	"strandline/tiering/location"
 )
 
 const (
@@ -24,16 +26,21 @@ func (s *Service) AwaitTrim(ctx context.Context, tp cluster.TopicPartition, star
 	}
 	for giveUp := time.Now().Add(wait); start > 0 && s.Interval() > 0; {
 		l, covered := s.coveredLog(tp)
-		switch {
-		case !covered:
+		if !covered {
 			return nil
-		case !l.Leading:
+		}
+		if !l.Leading {
 			return partition.ErrNotLeader // the client repeats the trim, and the next leader saves it
-		case s.cfg.SaveLogStart(tp, l.LeaderEpoch, start):
+		}
+		switch saved, err := s.cfg.SaveLogStart(tp, l.LeaderEpoch, start); {
+		case saved:
 			return nil
+		case errors.Is(err, location.ErrAwaitsClaim): // that wait after a start ends by itself, and is no outage
+			giveUp = time.Now().Add(wait)
 		case s.cfg.Ownership.MayDelete() != nil || time.Now().After(giveUp):
 			return s.cfg.CatchUp(ctx) // if only the store is missing, the rounds go on trying
-		case !chans.Sleep(ctx, trimPoll):
+		}
+		if !chans.Sleep(ctx, trimPoll) {
 			return ctx.Err()
 		}
 	}

@@ -14,7 +14,7 @@ import (
 
 const (
 	// EntryBytes is the size of an encoded Entry.
-	EntryBytes    = 52
+	EntryBytes    = 53
 	checksumBytes = 4
 
 	// PiecesMax bounds the pieces of an object, and PieceBytesMax the size of each.
@@ -31,6 +31,8 @@ type Entry struct {
 	// The last batch ends at End. Compaction may have left gaps before it.
 	Base, End     cluster.Offset
 	Bytes, CRC32C uint32
+	// InTransaction says that a transaction from before End was still open when the round read the log.
+	InTransaction bool
 }
 
 // Piece is an entry with the position of its batches in the object.

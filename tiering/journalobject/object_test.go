@@ -31,7 +31,9 @@ func goldenPieces() []journaltest.Piece {
 	marker := recordbatch.NewMarkerBatch(
 		recordbatch.Options{BaseOffset: 12, LeaderEpoch: 5, Producer: &recordbatch.Producer{ID: 9}},
 		1000, recordbatch.Marker{Type: recordbatch.ControlCommit})
-	return []journaltest.Piece{journaltest.Records(tp, -1, 3, 10, 12), journaltest.PieceOf(tp, 3, marker)}
+	records := journaltest.Records(tp, -1, 3, 10, 12)
+	records.InTransaction = true
+	return []journaltest.Piece{records, journaltest.PieceOf(tp, 3, marker)}
 }
 
 func TestTheGoldenObjectKeepsItsBytesAndItsKey(t *testing.T) {

@@ -12,12 +12,14 @@ import (
 	"strandline/metadata/image"
 	"strandline/metadata/request"
 	"strandline/tiering/backup"
+	"strandline/tiering/inventory"
 	"strandline/tiering/inventory/inventorytest"
 	"strandline/tiering/journalobject"
 	"strandline/tiering/journalobject/journaltest"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/faultstore"
 	"strandline/tiering/rangecache"
+	"strandline/tiering/replay"
 )
 
 // journalStore is the store of a lost cluster whose topic "t" has records only in the journal.
@@ -115,13 +117,75 @@ func TestThePlanSaysWhereTheJournalEndsEarly(t *testing.T) {
 	s := newJournalStore(t)
 	s.write(2, 60_000, "t", 1, 0, 2)
 	s.write(2, 70_000, "t", 1, 4, 6)
-	journaltest.PutBytes(t, s.Writer, journalobject.Name{CutMs: 80_000, Pieces: 1}, []byte("short"))
-	p := s.plan(newWorld(t, "next", 1, nil), Request{}, false)
+	for _, generation := range []uint64{0, 1} { // no topic uses the first
+		name := journalobject.Name{Series: journalobject.Series{Generation: generation}, CutMs: 80_000, Pieces: 1}
+		journaltest.PutBytes(t, s.Writer, name, []byte("short"))
+	}
+	next := newWorld(t, "next", 1, nil)
+	p := s.plan(next, Request{}, true)
 	require.EqualValues(t, 70_000, p.plan.JournalMs)
-	require.Equal(t, []finding.Code{"journal-is-damaged", "journal-has-a-gap", "journal-ends-early"}, p.findingCodes())
-	require.Contains(t, p.plan.Warnings[1], "t-1 at offset 2 of 6")
-	require.Contains(t, p.plan.Warnings[2], "broker 1 last wrote to the journal at 1970-01-01T00:00:10Z")
+	require.Equal(t, []finding.Code{"journal-ends-early"}, p.findingCodes())
+	require.Contains(t, p.plan.Warnings[0], "broker 1 last wrote to the journal at 1970-01-01T00:00:10Z")
+	require.Len(t, p.plan.Lost, 2)
+	require.EqualValues(t, "journal-is-damaged", p.plan.Lost[0].Code)
+	require.NotContains(t, p.plan.Lost[0].Text, "00000000000000000000-")
+	require.Equal(t, &LostRecords{"t", 1, 2, 6}, p.plan.Lost[1].Records)
+	require.ErrorIs(t, p.refusalError(), errDataLossNotAccepted)
+	require.Zero(t, s.segmentObjects())
+
+	require.NoError(t, s.plan(next, Request{AcceptLoss: true}, true).refusalError())
+	require.Equal(t, 1, s.segmentObjects())
+}
+
+func TestPiecesOfAnotherHistoryAreNoLoss(t *testing.T) {
+	tail := &replay.Tail{Topic: "t", Partition: &inventory.ScannedPartition{}, End: 2, BrokenAt: 6, Detached: true}
+	p := &planner{}
+	p.reportJournal(&replay.Survey{Tails: []*replay.Tail{tail}})
+	require.Equal(t, []finding.Code{"journal-has-a-gap"}, p.findingCodes())
+	require.Contains(t, p.plan.Warnings[0], "t-0 at offset 2 of 6")
 	require.NoError(t, p.refusalError())
+}
+
+func TestADamagedPieceCanBePutBackUntilItsLossIsAccepted(t *testing.T) {
+	s, next := newJournalStore(t), newWorld(t, "next", 1, nil)
+	piece := journaltest.Records(s.TP, 0, 0, 3, 5)
+	piece.Data[70]++
+	name := journalobject.Name{Series: journalobject.Series{Generation: 1}, CutMs: 20_000, Broker: 1}
+	damaged := journaltest.Put(t, s.Writer, name, piece)
+	p := s.plan(next, Request{}, true)
+	require.ErrorIs(t, p.refusalError(), errDataLossNotAccepted)
+	require.Equal(t, &LostRecords{"t", 0, 3, 5}, p.plan.Lost[1].Records)
+	require.Zero(t, s.segmentObjects())
+
+	require.NoError(t, s.Writer.Store.Delete(t.Context(), damaged.Key))
+	s.write(1, 20_000, "t", 0, 3, 5)
+	p = s.plan(next, Request{}, true)
+	require.NoError(t, p.refusalError())
+	require.EqualValues(t, 5, p.plan.Topics[0].Partitions[0].End)
+}
+
+func TestThePlanNamesATransactionThatIsOpenAtTheJournalsEnd(t *testing.T) {
+	s := newJournalStore(t)
+	for i, want := range [][]finding.Code{{"journal-ends-in-a-transaction"}, nil} {
+		piece := journaltest.Records(s.TP, 0, 0, cluster.Offset(3+i), cluster.Offset(4+i))
+		piece.InTransaction = want != nil
+		name := journalobject.Name{Series: journalobject.Series{Generation: 1}, CutMs: int64(11_000 + i), Broker: 1}
+		journaltest.Put(t, s.Writer, name, piece)
+		p := s.plan(newWorld(t, "next", 1, nil), Request{}, false)
+		require.Equal(t, want, p.findingCodes())
+		require.NoError(t, p.refusalError())
+	}
+}
+
+func TestThePlanNamesTopicsThatAreYoungerThanTheSnapshot(t *testing.T) {
+	s, next := newJournalStore(t), newWorld(t, "next", 1, nil)
+	s.lost.create("local", 1, map[string]string{image.RemoteStorageEnableKey: "false"})
+	savedMs := s.plan(next, Request{}, false).plan.SnapshotMs
+	s.write(1, savedMs+1, "local", 0, 0, 1)
+	s.write(1, savedMs, "deleted long ago", 0, 0, 1)
+	require.NotContains(t, s.plan(next, Request{}, false).findingCodes(), finding.Code("journal-has-unknown-topics"))
+	s.write(1, savedMs+2, "young", 0, 0, 1)
+	require.Contains(t, s.plan(next, Request{}, false).findingCodes(), finding.Code("journal-has-unknown-topics"))
 }
 
 func TestAfterARestoreTheJournalIsNamedAndBlocksNothing(t *testing.T) {

@@ -193,7 +193,7 @@ type PlanPartition struct {
 
 // Loss describes records, metadata or group offsets that the store should have but lacks.
 type Loss struct {
-	// Records is nil for a loss of metadata or group offsets.
+	// Records is nil for a loss of metadata or group offsets, and if the offsets are unknown.
 	Records *LostRecords `json:"records,omitempty"`
 	finding.Finding
 }

@@ -30,6 +30,8 @@ type Rebuilder struct {
 	ScratchRoom func() int64
 	// OnProgress is called often, and from several goroutines.
 	OnProgress func()
+	// AcceptLoss lets a tail be uploaded up to a damaged piece. The piece cannot be put back after that (R3).
+	AcceptLoss bool
 }
 
 // Rebuild uploads one segment object for each tail with records, and adds it to the tail's partition. A damaged piece

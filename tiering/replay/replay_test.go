@@ -110,6 +110,7 @@ func (s *store) tryRebuild(survey *Survey) error {
 		Scratch:     rangecache.Scratch{FS: fs, Dir: "/cache"}.Create,
 		ScratchRoom: func() int64 { return s.room },
 		OnProgress:  func() {},
+		AcceptLoss:  true,
 	}.Rebuild(s.t.Context(), survey)
 }
 
@@ -263,6 +264,7 @@ func TestPiecesWaitForTheLostObjectsOfAManifest(t *testing.T) {
 	log, survey := s.recover()
 	require.Empty(t, log)
 	require.EqualValues(t, 6, survey.Tails[0].BrokenAt)
+	require.True(t, survey.Tails[0].Detached)
 }
 
 func TestSeriesNeverMix(t *testing.T) {

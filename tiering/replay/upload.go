@@ -23,7 +23,7 @@ func (r Rebuilder) upload(ctx context.Context, c pieceChain, file disk.File) (da
 		return nil, err
 	}
 	c.reach(b.source.End)
-	if b.source.Bytes == 0 {
+	if b.source.Bytes == 0 || (damage != nil && !r.AcceptLoss) {
 		return damage, nil
 	}
 	batches := io.NewSectionReader(file, c.pieces[0].place, b.source.Bytes)

@@ -207,7 +207,7 @@ func printRecoveryPlan(out io.Writer, p *recovery.Plan) error {
 			timeAndAgeText("last changed", p.OffsetsMs), output.Pluralize(int64(p.Groups), "group"))
 	}
 	if p.JournalMs != 0 {
-		fmt.Fprintf(w, "journal: %s, unless a warning names a gap\n",
+		fmt.Fprintf(w, "journal: %s, unless the plan names a gap\n",
 			timeAndAgeText("the records of covered topics return up to", p.JournalMs))
 	}
 	if len(p.Topics) > 0 {

@@ -63,16 +63,20 @@ func (c *checker) checkJournal() {
 			if !e.At.Before(until) || want.Offset < deleted {
 				continue
 			}
-			// Compaction may have removed the record, but the log must still reach past it.
-			if _, found := search(got.Records, want.Offset); !found && (want.Offset >= got.End || !c.removable(want)) {
+			committed := want.Txn != 0 && c.ledger.committed(want.Txn)
+			commitLasts := committed && c.ledger[want.Txn].proof.At.Before(commitsUntil)
+			// Compaction may have removed the record, also for a commit that the recovery has aborted. The log must still
+			// reach past it.
+			removable := c.removable(want) || (c.compacted && committed && !commitLasts)
+			if _, found := search(got.Records, want.Offset); !found && (want.Offset >= got.End || !removable) {
 				c.fail(JournalKeepsUp, "%v was acknowledged at %v, and the log is [%d, %d) without it",
 					want, e.At.Format(time.StampMilli), got.Offset, got.End)
 			}
-			if want.Txn == 0 || !c.ledger.committed(want.Txn) || c.removable(want) {
+			if !commitLasts || removable {
 				continue
 			}
 			_, shown := search(reads[len(reads)-1].Records, want.Offset) // the last read is the recovered cluster's
-			if !shown && c.ledger[want.Txn].proof.At.Before(commitsUntil) {
+			if !shown {
 				c.fail(JournalKeepsUp, "%v was committed, and is hidden after the recovery", want)
 			}
 		}
