@@ -10,6 +10,7 @@ import (
 	"strandline/internal/cluster"
 	"strandline/internal/hold"
 	"strandline/metadata/image"
+	"strandline/metadata/watch"
 	"strandline/tiering/backup"
 	"strandline/tiering/inventory"
 	"strandline/tiering/location"
@@ -142,25 +143,8 @@ func (c *Check) checkTail(ctx context.Context, tp cluster.TopicPartition, limit 
 	if sum.Importing() {
 		return nil
 	}
-	unknown := map[string]bool{}
-	for info, err := range w.Store.List(ctx, w.Layout.SegmentPrefix(tp, sum.RemoteEnd), "") {
-		if err != nil {
-			return ignoreLastingError(err)
-		}
-		unknown[info.Key] = true
-	}
-	if len(unknown) == 0 {
-		return nil
-	}
-	// An upload that a crash interrupted is common, and not worth a listing of the whole partition.
-	for s, err := range known.NonLive(tp, cluster.SegmentID{}) {
-		if err != nil {
-			return err
-		}
-		delete(unknown, w.Layout.Relocate(s.Key))
-	}
-	if len(unknown) == 0 {
-		return nil
+	if unknown, err := hasUnknownUpload(ctx, w, known, tp, sum.RemoteEnd); !unknown {
+		return err
 	}
 	ahead, err := inventory.CompareWithStore(ctx, w, c.cfg.Metadata, c.cfg.CatchUp, tp, 0, limit)
 	t, exists := c.cfg.Metadata.Image().TopicByID(tp.Topic)
@@ -168,6 +152,38 @@ func (c *Check) checkTail(ctx context.Context, tp cluster.TopicPartition, limit 
 		return ErrStoreAhead
 	}
 	return ignoreLastingError(err)
+}
+
+// hasUnknownUpload looks for an object at an offset that the catalog never knew. An upload that a crash interrupted is
+// common, and not worth a listing of the whole partition. But a backup from an outage has announced the first upload
+// after it too, so the search goes on at the end of a known one.
+func hasUnknownUpload(
+	ctx context.Context, w manifest.Writer, known watch.Catalog, tp cluster.TopicPartition, base cluster.Offset,
+) (bool, error) {
+	for {
+		unknown := map[string]bool{}
+		for info, err := range w.Store.List(ctx, w.Layout.SegmentPrefix(tp, base), "") {
+			if err != nil {
+				return false, ignoreLastingError(err)
+			}
+			unknown[info.Key] = true
+		}
+		if len(unknown) == 0 {
+			return false, nil
+		}
+		for s, err := range known.NonLive(tp, cluster.SegmentID{}) {
+			if err != nil {
+				return false, err
+			}
+			if key := w.Layout.Relocate(s.Key); unknown[key] {
+				delete(unknown, key)
+				base = max(base, s.End)
+			}
+		}
+		if len(unknown) > 0 {
+			return true, nil
+		}
+	}
 }
 
 // ignoreLastingError returns nil for an object that no further attempt could read. Such an object proves no restore,
