@@ -76,6 +76,9 @@ func (rep *replica) CompactedTombstonesBelow() cluster.Offset {
 	return rep.log.CompactedTombstonesBelow()
 }
 
+// CompactionBasis returns the records on which the compaction of this log has relied.
+func (rep *replica) CompactionBasis() CompactionBasis { return rep.log.raw().CompactionBasis() }
+
 // MissingBasis returns the log's compaction basis if the log ends below it, and the zero value otherwise. Until the
 // replica has fetched those records, it has neither the old nor the new value of some keys.
 func (rep *replica) MissingBasis() CompactionBasis {

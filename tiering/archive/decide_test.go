@@ -86,6 +86,7 @@ func TestWhenAnImportBegins(t *testing.T) {
 		return func(s *uploadState) { s.summary.ImportEnd, s.summary.ImportEpoch = 20, epoch }
 	}
 	lacksHead := func(s *uploadState) { s.localStart = 6 }
+	outgrown := func(s *uploadState) { s.summary.Floor, s.wholeLog = 6, true }
 	type changes []func(*uploadState)
 	for name, c := range map[string]struct {
 		changes changes
@@ -93,6 +94,10 @@ func TestWhenAnImportBegins(t *testing.T) {
 	}{
 		"tombstones are gone":           {nil, actionBeginImport},
 		"an object was rewritten":       {changes{func(s *uploadState) { s.summary.Floor = 6 }}, actionNone},
+		"a whole log outgrew them":      {changes{outgrown}, actionReplaceBackup},
+		"they have its tombstones":      {changes{outgrown, func(s *uploadState) { s.tombstonesBelow = 10 }}, actionNone},
+		"a whole follower":              {changes{outgrown, func(s *uploadState) { s.leading = false }}, actionNone},
+		"it replaces them already":      {changes{outgrown, importing(2)}, actionNone},
 		"the rewritten ones expired":    {changes{func(s *uploadState) { s.summary.Floor = 5 }}, actionBeginImport},
 		"a follower":                    {changes{func(s *uploadState) { s.leading = false }}, actionNone},
 		"only the tier has the head":    {changes{lacksHead}, actionNone},

@@ -30,7 +30,7 @@
 //     An urgent one may end inside a segment whose end stays undecided.
 //   - A8 Replicas compact their logs independently, so one may hold a value whose
 //     tombstone another has removed. The part of a log that has lost tombstones therefore
-//     comes from one replica under one leader epoch, in an import.
+//     comes from one replica under one leader epoch, in an import. A whole log does that past rewritten objects too.
 //   - A9 Segments of a compacted topic are uploaded with a key block. A whole log may compact
 //     them while they wait, so an upload checks that it has opened the file that it was planned for.
 //   - A10 A slow link does not stop uploads. A partition overlaps only as many as the
@@ -47,6 +47,8 @@
 //     without room for another segment of each paced partition.
 //   - A14 A large upload is cancelled once its leader epoch or its topic has ended, and any upload by Close. The
 //     archiver then tells the controller whether the object can still arrive. If not, no deletion waits for it.
+//   - A15 An object from which local compaction has removed records has the log's basis in its id. So every reader of
+//     the store can tell whether the objects end before the records that they rely on (manifest.Shortfall).
 //
 // Goroutines: a scheduler, one for each busy worker and each upload, and three that
 // probe, watch and inspect the store; Close cancels them and waits.

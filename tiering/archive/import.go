@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"strandline/broker/partition"
+	"strandline/internal/cluster"
 	"strandline/metadata/request"
 )
 
@@ -34,6 +35,24 @@ func (a *Archiver) beginImport(ctx context.Context, t *partitionTask, r Replica,
 	a.cfg.Logger.Info("the import of a compacted log into the tier begins; it starts again if the leader changes",
 		"topic", r.Topic(), "partition", t.tp.Partition, "from", base, "end_offset", end)
 	return true, nil
+}
+
+// replaceBackup carries out actionReplaceBackup. The controller refuses unless every replica is in sync and whole.
+func (a *Archiver) replaceBackup(ctx context.Context, r Replica, epoch cluster.LeaderEpoch) error {
+	tp := r.TopicPartition()
+	err := a.submit(
+		ctx,
+		request.ReplaceBackup{Partition: tp, LeaderEpoch: epoch, WholeLogs: a.cfg.WholeLogs(ctx, tp.Topic)},
+	)
+	if err != nil {
+		return fmt.Errorf(
+			"the store lacks tombstones that the log has removed, so the log must replace its backup: %w",
+			err,
+		)
+	}
+	a.cfg.Logger.Warn("the store lacks tombstones that the log has removed, so the whole log is uploaded again",
+		"topic", r.Topic(), "partition", tp.Partition)
+	return nil
 }
 
 // errLeaderLacksLogStart returns the error for an import that cannot begin because the leader lacks the start of the

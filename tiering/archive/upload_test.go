@@ -501,3 +501,28 @@ func TestAnUploadTellsTheLogOfTheDamageThatItMeets(t *testing.T) {
 		require.NotEmpty(t, log.Damage())
 	})
 }
+
+// A15.
+func TestOnlyAnObjectThatLacksRecordsHasTheBasisInItsID(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 2)
+		r := w.replicas[1]
+		r.AddSegment(3, 10)
+		r.Gap = 5
+		basis := r.AddSegment(3, 10).Next
+		r.AddSegment(3, 10)
+		r.SetBasis(basis)
+		w.start()
+		w.pass(time.Second)
+		var bases []cluster.Offset
+		for _, s := range w.live(r) {
+			index, err := segmentobject.Verify(t.Context(), w.store, s.Key, s.Object.ObjectBytes)
+			require.NoError(t, err)
+			require.Equal(t, s.Object, index.Summary())
+			require.Equal(t, s.ID, index.Footer().Segment)
+			require.Contains(t, s.Key, s.ID.String())
+			bases = append(bases, manifest.BasisOf(s.ID))
+		}
+		require.Equal(t, []cluster.Offset{0, basis, 0}, bases)
+	})
+}

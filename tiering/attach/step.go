@@ -26,6 +26,8 @@ var (
 	ErrGoneFromSource  = errors.New(
 		"the store has no manifest of the partition any more, so the source has deleted the topic")
 	ErrUploadsOff = errors.New("the source has switched the topic's tier or uploads off")
+	ErrCatchesUp  = errors.New(
+		"the source's newest objects lack compacted values; they are followed once its uploads have caught up")
 )
 
 // position is the last manifest that a partition has adopted, and the catalog's generation after that.
@@ -85,6 +87,9 @@ func (f *Follower) step(ctx context.Context, tp cluster.TopicPartition, at *posi
 	view, err := history.ReadView(ctx, w, m, at.runs...)
 	if err != nil {
 		return err
+	}
+	if view.Shortfall().Exists() {
+		return ErrCatchesUp
 	}
 	generation, err := history.AdoptView(ctx, f.cfg.Store, f.cfg.Metadata, tp, sum.Generation, view)
 	if err == nil {

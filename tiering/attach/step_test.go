@@ -197,3 +197,22 @@ func TestALargeTrimIsFollowedInSteps(t *testing.T) {
 	p.follow()
 	require.Len(t, p.catalog.Requests()[before:], 3)
 }
+
+func TestAFollowerWaitsUntilTheSourceHasCaughtUp(t *testing.T) {
+	p := newPair(t, 1)
+	p.upload()
+	s, w := &p.live[1], p.f.writer()
+	s.ID = manifest.MarkBasis(s.ID, s.End+1)
+	s.Key = w.Layout.SegmentKey(p.tp, s.Base, s.ID)
+	header := *p.latest
+	header.Sequence++
+	header.RemoteEnd = s.End
+	var err error
+	p.latest, err = w.Write(t.Context(), nil, header, p.liveAfter)
+	require.NoError(t, err)
+	require.ErrorIs(t, p.f.step(t.Context(), p.tp, &p.at), ErrCatchesUp)
+	sum, _ := p.catalog.Summary(p.tp)
+	require.Equal(t, s.Base, sum.RemoteEnd)
+	p.upload()
+	p.follow()
+}

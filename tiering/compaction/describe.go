@@ -71,6 +71,9 @@ func (p *planner) waitReason(st *Status, eraseAt time.Time) (_ Activity, until t
 	case next < len(p.objects) && p.minCompactionLagEndsAt(&p.objects[next]).After(p.now):
 		return WaitingForMinLag, p.minCompactionLagEndsAt(&p.objects[next]), fmt.Sprintf(
 			"the records from offset %d on are younger than min.compaction.lag.ms", p.position)
+	case next < len(p.objects) && p.awaitsBasis(&p.objects[next]):
+		return WaitingForUpload, until, fmt.Sprintf(
+			"the records from offset %d on wait until the uploads have caught up", p.position)
 	case purging:
 		return WaitingForPurge, purgeAt, fmt.Sprintf("tombstones and markers below offset %d stay for delete.retention.ms",
 			p.summary.CleanPoint)

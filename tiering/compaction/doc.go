@@ -48,6 +48,8 @@
 //     no turn with a low one.
 //   - X10 A swap waits until other brokers have found the output (location S7). A leader whose
 //     path leads to a copy of the store would otherwise retire the inputs for nothing.
+//   - X11 An object is not indexed while it relies on records that await their upload (archive A15). Its rewrite
+//     would get an id that no longer says so.
 //
 // Goroutines: a scheduler, and the workers that background.Workers allows; Close
 // cancels them and waits. The local cleaner has its own workers, so that a slow store

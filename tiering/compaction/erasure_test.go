@@ -157,3 +157,24 @@ func TestFirstRewriteOfAReplicatedPartitionWaitsForTheLeadersLog(t *testing.T) {
 		require.Empty(t, w.waste())
 	})
 }
+
+// X11.
+func TestAnObjectWaitsForItsBasisOnlyIfTheLogHasIt(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.basis = w.replica.AddSegment(50, 1).Next
+		w.object(values("a", 20)...)
+		w.object(values("a", 20)...)
+		w.start()
+		w.pass(time.Minute)
+		require.Equal(t, WaitingForUpload, w.status().Activity)
+		require.Zero(t, w.summary().Floor)
+		w.object(values("b", int(w.basis-w.end))...)
+		w.rests()
+		require.Empty(t, w.waste())
+
+		w.basis += 1000
+		w.object(values("a", 20)...)
+		w.rests()
+		require.Empty(t, w.waste())
+	})
+}

@@ -9,6 +9,7 @@ import (
 	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
 	"strandline/metadata/config"
+	"strandline/tiering/manifest"
 )
 
 // planner decides a partition's next compaction steps from a snapshot of its state. Its methods are pure.
@@ -20,6 +21,7 @@ type planner struct {
 	summary     catalog.Summary
 	objects     []liveObject   // the live objects, in offset order
 	position    cluster.Offset // end of the records in the key index; it may lie inside an object
+	logEnd      cluster.Offset // of the leader's log
 	indexRoom   bool           // the key index may grow
 	outputRoom  int64          // the largest output that fits on the disk
 }
@@ -145,7 +147,13 @@ func (p *planner) minCompactionLagEndsAt(o *liveObject) time.Time {
 
 // mayIndexOrRewrite reports whether an object may be indexed or rewritten now.
 func (p *planner) mayIndexOrRewrite(o *liveObject) bool {
-	return !p.minCompactionLagEndsAt(o).After(p.now) && !o.retryAt.After(p.now)
+	return !p.minCompactionLagEndsAt(o).After(p.now) && !o.retryAt.After(p.now) && !p.awaitsBasis(o)
+}
+
+// awaitsBasis reports whether an object relies on records that the leader has yet to upload (X11).
+func (p *planner) awaitsBasis(o *liveObject) bool {
+	basis := manifest.BasisOf(o.ID)
+	return p.summary.RemoteEnd < basis && basis <= p.logEnd
 }
 
 // supersededAt returns the upload time of the first record that supersedes a value in o.

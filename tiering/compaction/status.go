@@ -22,7 +22,7 @@ const (
 	Disabled Activity = "disabled" // log.cleaner.enable is false, or log.cleaner.threads is 0
 	// paused by a recovery, or the metadata may be older than the store
 	Paused            Activity = "paused"
-	WaitingForUpload  Activity = "upload"              // the first rewrite needs more of the log in the store
+	WaitingForUpload  Activity = "upload"              // a rewrite needs more of the log in the store
 	Importing         Activity = "importing"           // the local log is still being uploaded
 	NoObjects         Activity = "no_objects"          // nothing has been uploaded yet
 	WaitingForMinLag  Activity = "min_compaction_lag"  // the next object is too young to index

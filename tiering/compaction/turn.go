@@ -182,6 +182,7 @@ func (t *workerTurn) refreshPlanner() error {
 		deleteDelay: t.cfg.DeleteDelay,
 		summary:     summary,
 		position:    t.index.Position().Offset,
+		logEnd:      t.replica.Status().LogEndOffset,
 		indexRoom:   t.cfg.IndexRoom(),
 		outputRoom:  t.maxRewriteOutputBytes(),
 	}

@@ -29,6 +29,7 @@ import (
 	"strandline/metadata/request"
 	"strandline/tiering/archive/tiertest"
 	"strandline/tiering/location"
+	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/faultstore"
 	"strandline/tiering/objstore/mem"
@@ -58,6 +59,8 @@ func settings() config.Topic {
 // world is one partition with its compactor, over doubles and on a fake clock. It
 // plays producers and archiver itself, and remembers every record.
 type world struct {
+	basis cluster.Offset // of the next uploads
+
 	t       testing.TB
 	fs      *disktest.Crash
 	bucket  objstore.Store
@@ -316,6 +319,7 @@ func (w *world) upload(src segmentobject.Source) {
 	layout, err := w.cfg.Ownership.Check(ctx)
 	require.NoError(w.t, err)
 	src.Segment, src.LeaderEpoch, src.Aborted, src.Created = cluster.NewSegmentID(), w.epoch(), w.aborted, time.Now()
+	src.Segment = manifest.MarkBasis(src.Segment, w.basis)
 	if w.keyBlocks {
 		file, err := w.scratch(0)
 		require.NoError(w.t, err)

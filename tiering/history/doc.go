@@ -12,6 +12,7 @@
 //   - H1 A PastPartition has all that was uploaded by its time, whatever the timestamps. The later uploads
 //     follow as they were first uploaded, up to the first record or marker with a later timestamp.
 //     Offsets among them that are left only in compacted form count as a loss.
+//   - H2 It is a loss too if an upload was compacted because of records after the PastPartition's end.
 //
 // Goroutines: none.
 //

@@ -39,6 +39,8 @@ type PastPartition struct {
 	pieces []piece
 	// end is the offset after the last view that was added.
 	end cluster.Offset
+	// epoch is the leader epoch that wrote the first view's manifest, or 0.
+	epoch cluster.LeaderEpoch
 	// whole says that the chosen time precedes all manifests, and that the uploads from offset 0 on make up for that.
 	whole bool
 }

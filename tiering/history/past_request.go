@@ -2,10 +2,12 @@ package history
 
 import (
 	"context"
+	"fmt"
 	"math"
 	"strings"
 
 	"strandline/internal/cluster"
+	"strandline/tiering/inventory"
 	"strandline/tiering/manifest"
 )
 
@@ -23,8 +25,20 @@ type PastRequest struct {
 
 // BeginWith makes a view the first part of an empty partition.
 func (p *PastPartition) BeginWith(v *View) {
-	p.Start = v.Start
+	p.Start, p.epoch = v.Start, v.Manifest.WriterEpoch()
 	p.add(v)
+}
+
+// NoteShortfall adds a loss if the chosen records rely on later ones (H2). It follows the choice.
+func (p *PastPartition) NoteShortfall() {
+	var chosen inventory.SegmentList
+	for _, piece := range p.pieces {
+		chosen = append(chosen, piece.segment)
+	}
+	if s := manifest.ShortfallOf(chosen.Spans, p.end, p.epoch); s.Exists() {
+		p.Losses = append(p.Losses, fmt.Errorf("keys may be missing or have older values, because offsets %d to %d "+
+			"were compacted before their upload; choose a time before them, or after offset %d", s.From, p.end-1, s.Basis-1))
+	}
 }
 
 // AddLaterUploads adds what a request takes from the uploads after the partition's view.

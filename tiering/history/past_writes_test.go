@@ -125,3 +125,14 @@ func TestUploadsThatExpiredBeforeTheFirstManifestAreListedAndReturn(t *testing.T
 		require.Empty(t, p.Losses)
 	}
 }
+
+// H2.
+func TestAPastTopicThatEndsBeforeItsBasisIsALoss(t *testing.T) {
+	s := inventorytest.NewSource(t)
+	first := s.Stamped(0, 600, 10, 20)
+	s.Basis = 6
+	s.Write(s.ManifestOf(1, 700, first, s.Stamped(2, 600, 30, 40), s.Stamped(4, 600, 50, 60)))
+	for asOfMs, losses := range map[int64]int{20: 0, 30: 1, 50: 1, 60: 0, 800: 0} {
+		require.Len(t, readPast(s, history.PastRequest{AsOfMs: asOfMs}).Losses, losses, asOfMs)
+	}
+}

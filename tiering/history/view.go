@@ -68,6 +68,11 @@ func ReadView(ctx context.Context, w manifest.Writer, m *manifest.Manifest, adop
 	return v, nil
 }
 
+// Shortfall says whether Segments rely on records after the view's end.
+func (v *View) Shortfall() manifest.Shortfall {
+	return manifest.ShortfallOf(v.Segments.Spans, v.End, v.Manifest.WriterEpoch())
+}
+
 // LastEpoch returns the highest leader epoch of the batches in Segments, or NoLeaderEpoch.
 func (v *View) LastEpoch() cluster.LeaderEpoch {
 	if len(v.Segments) == 0 {

@@ -111,6 +111,11 @@ func (l SegmentList) Unpacked(yield func(request.RestoredSegment) bool) {
 	}
 }
 
+// Spans yields the ids, offsets and keys of the segments in order.
+func (l SegmentList) Spans(yield func(request.SegmentSpan) bool) {
+	l.Unpacked(func(s request.RestoredSegment) bool { return yield(s.SegmentSpan) })
+}
+
 // CandidateSet holds one candidate for each key. The zero value is empty.
 type CandidateSet struct {
 	// rising holds candidates by the base offset in their keys, and others those that do not fit that order.

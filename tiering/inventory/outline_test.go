@@ -11,6 +11,7 @@ import (
 	"strandline/metadata/request"
 	"strandline/tiering/archive/tiertest"
 	"strandline/tiering/inventory/inventorytest"
+	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 )
 
@@ -60,4 +61,24 @@ func TestAnOutlineRefusesAnotherManifest(t *testing.T) {
 	s.Write(m)
 	_, err = replayAll(s, outline)
 	require.ErrorIs(t, err, ErrStoreChanged)
+}
+
+func TestAShortfallCountsListedAndUnlistedObjects(t *testing.T) {
+	s := inventorytest.NewSource(t)
+	first := s.Stamped(0, 100, 1, 2)
+	s.Basis = 8
+	s.Write(s.ManifestOf(1, 100, first, s.Stamped(2, 100, 3, 4)))
+	require.Equal(t, manifest.Shortfall{From: 2, Basis: 8}, loadWhole(s).Condense().Shortfall)
+
+	known := loadWhole(s) // as after an interrupted recovery
+	known.Summary.RemoteEnd = 4
+	require.NoError(t, known.ReadManifests(t.Context(), s.Writer))
+	require.NoError(t, known.ReadObjects(t.Context(), s.Writer, tiertest.NewCatalog(), 0))
+	require.Equal(t, manifest.Shortfall{From: 2, Basis: 8}, known.Condense().Shortfall)
+
+	s.Basis = 9
+	s.Stamped(4, 200, 5, 6, 7, 8)
+	require.Equal(t, manifest.Shortfall{From: 2, Basis: 9}, loadWhole(s).Condense().Shortfall)
+	s.Stamped(8, 200, 9)
+	require.Zero(t, loadWhole(s).Condense().Shortfall)
 }

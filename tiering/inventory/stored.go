@@ -26,6 +26,8 @@ type StoredPartition struct {
 	// catalog (N1). summary is then reset to have no segments.
 	ReplacesCatalog bool
 	Found           CandidateSet
+	// relying are the manifest's segments that have a basis, and are in the catalog already.
+	relying []request.SegmentSpan
 	// unusableEnd is the highest end offset of the objects that no manifest lists and that cannot be restored from
 	// their footers, because they are damaged, rewritten or imported.
 	unusableEnd cluster.Offset
@@ -47,7 +49,7 @@ func (s *StoredPartition) RecordAndIgnoreDamageError(err error) error {
 
 // AddManifestSegments finds the segments of a manifest that the catalog lacks.
 func (s *StoredPartition) AddManifestSegments(ctx context.Context, w manifest.Writer, m *manifest.Manifest) error {
-	s.Manifest, s.Found = m, CandidateSet{}
+	s.Manifest, s.Found, s.relying = m, CandidateSet{}, nil
 	switch {
 	case m == nil, m.Generation < s.Summary.Generation: // the catalog has replaced some of the manifest's objects
 		return nil
@@ -62,6 +64,8 @@ func (s *StoredPartition) AddManifestSegments(ctx context.Context, w manifest.Wr
 		}
 		if seg.Base >= s.Summary.RemoteEnd {
 			s.Found.put(segmentToRestore(w.Layout, seg), inManifestRank)
+		} else if manifest.BasisOf(seg.ID) > 0 {
+			s.relying = append(s.relying, segmentToRestore(w.Layout, seg).SegmentSpan)
 		}
 	}
 	return nil

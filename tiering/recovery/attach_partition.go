@@ -24,6 +24,7 @@ type plannedChoice struct {
 	lastEpoch cluster.LeaderEpoch
 	// lostAtSource are the view's offsets that the source has lost in a recovery.
 	lostAtSource []locallog.MissingRange
+	shortfall    manifest.Shortfall
 	// objectsFollow is set if the store has objects after the view.
 	objectsFollow bool
 }
@@ -48,6 +49,7 @@ func condenseChoice(c *history.ViewChoice, sizes manifest.Sizes) *plannedChoice 
 	out.SegmentTotals = inventory.TotalsOf(v.Segments.Unpacked)
 	out.manifest = inventory.RefOf(v.Manifest)
 	out.lastEpoch = v.LastEpoch()
+	out.shortfall = v.Shortfall()
 	for _, s := range v.Segments {
 		// A recovery extends a segment backwards over the offsets that it has lost.
 		if base, _ := manifest.SegmentBase(s.Key()); base > max(s.Base, v.Start) {
@@ -113,6 +115,8 @@ func (r Request) reloadView(
 		return nil, 0, fmt.Errorf("%w: %w", inventory.ErrStoreChanged, c.Lost)
 	case c.View == nil || c.End() < planned.End():
 		return nil, 0, fmt.Errorf("%w: no manifest reaches offset %d", inventory.ErrStoreChanged, planned.End())
+	case c.View.Shortfall().Exists() && !planned.shortfall.Exists():
+		return nil, 0, fmt.Errorf("%w: the source's uploads now catch up", inventory.ErrStoreChanged)
 	default:
 		return c.View, p.Producer, nil
 	}

@@ -3,6 +3,7 @@ package recovery
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"strandline/internal/cluster"
@@ -59,6 +60,10 @@ func (p *Plan) LossRefusal() string {
 	const remedy = "--accept-loss leaves those partitions empty"
 	const putBack = "the store cannot serve all that the plan names. " +
 		"Put the objects back, or name other topics with --topic. "
+	if len(p.Lost) > 0 && !slices.ContainsFunc(p.Lost, func(l Loss) bool { return l.Code != codeKeysMayBeMissing }) {
+		return "the store lacks values of the compacted partitions that the plan names. " +
+			"--accept-loss serves them without those values"
+	}
 	if p.Mode == config.AttachFollowed {
 		return putBack + "--accept-loss follows those partitions anyway, and their consumers stop at what is missing"
 	} else if p.AsOfMs == 0 {

@@ -38,11 +38,15 @@ func (s *Service) readChangelogs(ctx context.Context, v *storeScan) {
 				continue
 			}
 			v.changelogs[part.TP] = logs
-			// The log stays, so the store drops none of its records, and its later offsets mean nothing there.
-			delete(v.disputed, part.TP)
-			delete(v.laterOffsets.ends, part.TP)
+			v.keepLog(part.TP)
 		}
 	}
+}
+
+// keepLog notes that a log stays. So the store drops none of its records, and its later offsets mean nothing there.
+func (s *storeScan) keepLog(tp cluster.TopicPartition) {
+	delete(s.disputed, tp)
+	delete(s.laterOffsets.ends, tp)
 }
 
 // planChangelog says which partitions of a changelog keep their restored logs, and warns of the others.
@@ -72,13 +76,16 @@ func (p *planner) planChangelog(t *foundTopic) {
 	}
 }
 
-// keepRestoredChangelog has a partition's log replace its backup, if the plan says so. The store's objects must be in
+// keepRestoredLog has a partition's log replace its backup, if the plan says so. The store's objects must be in
 // the catalog by then, or nothing would delete them. And the topic must still be offline, or its leader would give the
 // log up for them.
-func (s *Service) keepRestoredChangelog(
+func (s *Service) keepRestoredLog(
 	ctx context.Context, p *planner, tp cluster.TopicPartition, epoch cluster.LeaderEpoch,
 ) error {
 	logs := p.changelogs[tp]
+	if logs == nil {
+		logs = p.filling[tp].logs
+	}
 	if logs == nil {
 		return nil
 	}

@@ -138,6 +138,7 @@ func (p *attachPlanner) readPastPartition(
 			return part, err
 		}
 	}
+	part.NoteShortfall()
 	if planned.View.Lost && !part.ReplacesLostView(r) {
 		part.Losses = append(part.Losses, lostViewError(c, p.AsOfMs))
 	}

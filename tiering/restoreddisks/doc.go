@@ -23,6 +23,8 @@
 //     ahead. A lone broker takes them, like those of a copy, in leader epochs that the other history has not used.
 //   - D4 A lone broker's log that ends below its uploads counts as a restore if remote-claim.json was removed. A whole
 //     changelog of Kafka Streams then replaces its backup. With that file in place, such a changelog stops the start.
+//     The same holds for a whole log with values that its objects lack (manifest.Shortfall). If that log reaches the end
+//     of its uploads, it replaces them in either case.
 //
 // Goroutines: a Check and a Guard have one until Close, and a bounded number more while they read the store.
 //

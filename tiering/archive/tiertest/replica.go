@@ -60,6 +60,7 @@ type Replica struct {
 	start    cluster.Offset
 	stable   cluster.Offset
 	withheld error
+	basis    cluster.Offset
 	// compacted and purged are the results of CompactedBelow and CompactedTombstonesBelow.
 	compacted, purged cluster.Offset
 	segments          []*Segment
@@ -265,6 +266,19 @@ func (r *Replica) CompactedTombstonesBelow() cluster.Offset {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.purged
+}
+
+func (r *Replica) CompactionBasis() locallog.CompactionBasis {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return locallog.CompactionBasis{End: r.basis}
+}
+
+// SetBasis sets the end of CompactionBasis.
+func (r *Replica) SetBasis(end cluster.Offset) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.basis = end
 }
 
 // SetWritableError sets the error that CheckWritable returns. As in a real broker, no change notification is sent.

@@ -26,13 +26,14 @@ type Source struct {
 	T      testing.TB
 	Writer manifest.Writer
 	TP     cluster.TopicPartition
+	Basis  cluster.Offset // of the objects that Build makes
 }
 
 func NewSource(t testing.TB) *Source {
 	store, err := drivers.Open(context.Background(), drivers.Config{URL: "mem:"})
 	require.NoError(t, err)
 	w := manifest.Writer{Store: store, Layout: manifest.Layout{Store: store.Location(), Location: "loc"}}
-	return &Source{t, w, cluster.TopicPartition{Topic: TopicIDOf("t")}}
+	return &Source{t, w, cluster.TopicPartition{Topic: TopicIDOf("t")}, 0}
 }
 
 func (s *Source) Put(key string, data []byte) {
@@ -91,7 +92,7 @@ func (s *Source) WithRetention() (segments []manifest.Segment, keys []string) {
 
 // At returns another partition of the same store.
 func (s *Source) At(id string, partition int32) *Source {
-	return &Source{s.T, s.Writer, cluster.TopicPartition{Topic: TopicIDOf(id), Partition: partition}}
+	return &Source{s.T, s.Writer, cluster.TopicPartition{Topic: TopicIDOf(id), Partition: partition}, 0}
 }
 
 // Upload writes a readable object with one record.
@@ -155,7 +156,7 @@ func (s *Source) Build(source segmentobject.Source, timestamps []int64) manifest
 	}
 	source.TopicName = "t"
 	source.Topic = s.TP.Topic
-	source.Segment = cluster.NewSegmentID()
+	source.Segment = manifest.MarkBasis(cluster.NewSegmentID(), s.Basis)
 	source.Batches = bytes.NewReader(batches)
 	source.Bytes = int64(len(batches))
 	source.Epochs = []leaderepoch.Entry{{}}
