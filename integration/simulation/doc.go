@@ -116,8 +116,9 @@
 //
 // TestWholeLogs takes the store down until a table is compacted past the tier's end. Leaders change and a replica is
 // replaced, in the outage and while the uploads catch up. A local limit makes tails, which must grow back among faults.
-// Every second seed then loses all machines, once the uploads have caught up, and is recovered.
+// Every second seed then loses all machines, usually during one more catch-up, and is recovered.
 //
+//   - The recovered table has each key's last value below its end, unless the plan has named that loss.
 //   - Every replica becomes whole, also in the recovered cluster. It then gives the map of the uncompacted log while
 //     the store is down.
 //

@@ -83,6 +83,10 @@ func RunLoss(plan Plan, cluster Losable, recorder *history.Recorder) {
 	})
 	r.addNodes(plan.Nodes)
 	r.heal(rng)
+	r.lacksKeys = plan.Regrows && r.planNamesLostKeys()
+	if plan.Regrows && !r.lacksKeys {
+		recorder.Add(history.Event{Kind: history.NoKeysLost, Partition: "table"})
+	}
 	if r.recoverWithKills(rng) && r.settle() {
 		r.auditRecovered(stored, recorder)
 	}
@@ -108,7 +112,11 @@ func (r *run) loseAll(cluster Losable) (stored []history.Event) {
 		r.heal(e.rng)
 	}
 	if r.plan.Regrows && r.settle() {
-		r.awaitBacklog(stop)
+		r.awaitBacklog()
+		if !r.plan.endsInCatchUp() {
+			stop()
+		}
+		time.Sleep(3 * time.Second) // for a manifest, without which the objects of an import are lost
 	}
 	r.awaitCalm(e.rng)
 	r.await("waiting for uploads and a rewrite", func() error {
@@ -126,6 +134,13 @@ func (r *run) loseAll(cluster Losable) (stored []history.Event) {
 		}
 		return nil
 	})
+	if r.plan.endsInCatchUp() && e.beginCatchUp() {
+		r.await("reading the store", func() (err error) {
+			time.Sleep(upTo(e.rng, time.Second))
+			stored, err = cluster.Stored()
+			return err
+		})
+	}
 	return r.end(stored)
 }
 
@@ -205,6 +220,8 @@ func (r *run) auditRecovered(stored []history.Event, recorder *history.Recorder)
 			}
 			recorder.Add(all)
 			all.Kind, all.Records, all.Asked = history.ReadCommitted, committed, time.Now()
+			// A scan is cut at the stored end. After it may lie the successors of values that a catch-up has left out.
+			r.lacksKeys = r.lacksKeys || (p.table && r.plan.endsInCatchUp() && all.End > own.End)
 			whole := all.Within(own) // only this range is free of gaps
 			all.Offset, all.End = whole.Offset, whole.End
 			recorder.Add(all)
@@ -215,8 +232,11 @@ func (r *run) auditRecovered(stored []history.Event, recorder *history.Recorder)
 		})
 	}
 	if r.plan.Regrows {
+		episode{run: r, rng: r.plan.rand(15)}.limitLocalBytes("-1") // the snapshot may be from an episode with tails
 		for _, scan := range r.scanWholeLogs() {
-			recorder.Add(scan.Within(table))
+			if !r.lacksKeys {
+				recorder.Add(scan.Within(table))
+			}
 		}
 	}
 	r.writeAfterRecovery(ends)

@@ -3,11 +3,13 @@ package chaos
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/integration/kit/history"
+	"strandline/tiering/recovery"
 )
 
 // regrowthScenarios are the only ones of a plan with Regrows.
@@ -132,16 +134,17 @@ func (e episode) wipeInOutage() {
 	}
 }
 
+func (e episode) limitLocalBytes(bytes string) {
+	e.await("setting local.retention.bytes", func() error {
+		return e.admin.alterConfig(e.reachable(), kmsg.ConfigResourceTypeTopic, "table",
+			setting{"local.retention.bytes", bytes})
+	})
+}
+
 // regrowInTrouble makes tails, and disturbs the copies of their heads while the tier is compacted.
 func (e episode) regrowInTrouble() {
 	e.p = e.named("table")
-	limitLocalBytes := func(bytes string) {
-		e.await("setting local.retention.bytes", func() error {
-			return e.admin.alterConfig(e.reachable(), kmsg.ConfigResourceTypeTopic, e.p.name,
-				setting{"local.retention.bytes", bytes})
-		})
-	}
-	limitLocalBytes(pick(e.rng, "2048", "8192"))
+	e.limitLocalBytes(pick(e.rng, "2048", "8192"))
 	e.await("waiting for a tail", func() error {
 		if tails, err := e.countTails(); tails == 0 {
 			time.Sleep(time.Second) // each attempt reads every log
@@ -151,7 +154,7 @@ func (e episode) regrowInTrouble() {
 	})
 	time.Sleep(upTo(e.rng, 2*tombstoneRetention))
 	e.strike(Fault{Kind: StoreSlow, Amount: upTo(e.rng, time.Second)}, e.nodes...)
-	limitLocalBytes("-1")
+	e.limitLocalBytes("-1")
 	time.Sleep(upTo(e.rng, 2*time.Second))
 	pick(e.rng,
 		func() { e.depose(e.cast()) },
@@ -193,18 +196,65 @@ func (r *run) scanWholeLogs() (scans []history.Event) {
 	return scans
 }
 
-// awaitBacklog stops the workload, and waits until the tier has all records on which compaction has relied. Before
-// that, a recovery may return an older value of a key.
-func (r *run) awaitBacklog(stopWorkload func()) {
+// endsInCatchUp leaves out a trimmed table. An outage can empty its tier, and the import after it is lost whole.
+func (p Plan) endsInCatchUp() bool { return p.Regrows && !p.lostTopics()[1].trimmed }
+
+// awaitBacklog waits until the tier has all records that were acknowledged so far.
+func (r *run) awaitBacklog() {
 	end := r.named("table").ackedAt.Load()
 	r.await("waiting for the backlog's upload", func() error {
-		w := r.onTable()
-		lastTiered, err := w.listOffset(w.at, w.p.name, latestTiered)
-		if err == nil && lastTiered < end {
-			err = fmt.Errorf("the tier has only reached offset %d of %d", lastTiered, end)
+		if last := r.tieredEnd(); last < end {
+			return fmt.Errorf("the tier has only reached offset %d of %d", last, end)
 		}
-		return err
+		return nil
 	})
-	stopWorkload()
-	time.Sleep(3 * time.Second)
+}
+
+// beginCatchUp ends another outage with a slow store, so that a loss may come before the uploads have caught up.
+func (e episode) beginCatchUp() bool {
+	e.p = e.named("table")
+	if !e.beginOutage() {
+		return false
+	}
+	time.Sleep(upTo(e.rng, 2*tombstoneRetention))
+	e.heal(e.rng)
+	e.strike(Fault{Kind: StoreSlow, Amount: upTo(e.rng, 400*time.Millisecond)}, e.nodes...)
+	before := e.tieredEnd()
+	return e.await("waiting for the catch-up to begin", func() error {
+		if e.tieredEnd() <= before {
+			return errors.New("nothing is uploaded")
+		}
+		return nil
+	})
+}
+
+// tieredEnd returns the table's last uploaded offset, or -1 if its leader does not tell.
+func (r *run) tieredEnd() int64 {
+	w := r.onTable()
+	last, err := w.listOffset(w.at, w.p.name, latestTiered)
+	if err != nil {
+		return -1
+	}
+	return last
+}
+
+// planNamesLostKeys reports whether a dry run of the recovery says that the table may lack keys.
+func (r *run) planNamesLostKeys() (named bool) {
+	r.await("planning the recovery", func() error {
+		var p recovery.Progress
+		query := recovery.Request{}.Query(fmt.Sprint("plan-", r.attempts))
+		if err := r.admin.act(1, recovery.RecoverPath+"?"+query.Encode(), &p); err != nil {
+			return err
+		}
+		if p.State == recovery.Failed {
+			r.attempts++
+		}
+		if p.State != recovery.Done {
+			return fmt.Errorf("it is %s: %s", p.State, p.Error)
+		}
+		named = slices.ContainsFunc(p.Plan.Lost, func(l recovery.Loss) bool { return l.Code == "keys-may-be-missing" })
+		r.history.Addf(history.Note, "operator: the plan names lost keys: %t", named)
+		return nil
+	})
+	return named
 }

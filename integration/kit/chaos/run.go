@@ -44,6 +44,8 @@ type run struct {
 	state       map[int32]*nodeState
 	// lostReplicas is the replication factor in the cluster that this one recovers, or 0.
 	lostReplicas int
+	// lacksKeys says that the table may lack keys within the range that the store had.
+	lacksKeys bool
 	// topicsInSnapshot are the topics that the lost cluster had saved in a snapshot of its metadata.
 	topicsInSnapshot []string
 	// mayBeOffline is set while a partition may have lost its last leader's disk.

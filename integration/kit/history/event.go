@@ -81,6 +81,8 @@ const (
 	TierOnly Kind = "tier-only"
 	// WholeLogs: each replica of the table may compact its own log, so tombstones have a local topic's promise.
 	WholeLogs Kind = "whole-logs"
+	// NoKeysLost: the plan of a recovery has not said that the table may lack keys.
+	NoKeysLost Kind = "no-keys-lost"
 	// Unaware and Aware: from now on, Node's metadata does not, or does, say that the
 	// partition is compacted in the tier.
 	Unaware Kind = "unaware"

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"maps"
 	"slices"
 	"time"
 )
@@ -24,6 +25,9 @@ func (e Event) Within(other Event) Event {
 func (c *checker) checkRecovered() {
 	wholeLogs := len(c.of(WholeLogs)) > 0
 	for _, got := range c.of(Recovered) {
+		if len(c.of(NoKeysLost)) > 0 {
+			c.checkTrueState(got)
+		}
 		for _, stored := range c.of(Stored) {
 			c.checkSequence(got.Within(stored))
 			if got.Offset > stored.Offset || got.End < stored.End {
@@ -38,6 +42,20 @@ func (c *checker) checkRecovered() {
 					c.fail(StoreReturns, "%s lacks %v", source(got), want)
 				}
 			}
+		}
+	}
+}
+
+// checkTrueState requires a recovered table to have each key's last value below its end, although the lost cluster had
+// later ones. A recovery may abort a transaction whose marker it lacks.
+func (c *checker) checkTrueState(got Event) {
+	table := c.tableOf(c.between(max(got.Offset, c.highest(DeleteSent)), got.End))
+	for _, key := range slices.Sorted(maps.Keys(table)) {
+		rest := c.between(table[key].Offset, got.End)
+		want := rest[0]
+		ends := func(m Record) bool { return m.Marker != "" && m.ProducerID == want.ProducerID }
+		if _, found := search(got.Records, want.Offset); !found && (want.Txn == 0 || slices.ContainsFunc(rest, ends)) {
+			c.fail(LatestValue, "the recovered log ends at %d and lacks %v, but its plan named no loss", got.End, want)
 		}
 	}
 }
