@@ -159,7 +159,7 @@ func settingsForBackup(t config.Topic) (settings []string) {
 	if t.TierCopyDisabled {
 		settings = append(settings, "remote.log.copy.disable=false")
 	}
-	if t.TierCopyLag != 0 && t.TierCopyLagBytes != 0 {
+	if t.DelaysUploads() {
 		settings = append(settings, "remote.copy.lag.ms=0")
 	}
 	if t.TierCopyMaxLag == config.Forever {

@@ -17,7 +17,7 @@ func predictUpload(
 	if !replica.SealsBy.IsZero() {
 		next.SealsInSeconds = new(max(0, replica.SealsBy.Sub(now).Seconds()))
 	}
-	lags := replica.Settings.TierCopyLag != 0 && replica.Settings.TierCopyLagBytes != 0
+	lags := replica.Settings.DelaysUploads()
 	switch pending := replica.Status.PendingSegments > 0; {
 	case replica.Settings.TierCopyDisabled:
 		next.NextUpload = "never (remote.log.copy.disable)"

@@ -19,7 +19,7 @@ func UnboundedUploadLagReason(s config.Topic) string {
 	switch {
 	case UploadsDisabledReason(s) != "":
 		return UploadsDisabledReason(s)
-	case s.TierCopyLag != 0 && s.TierCopyLagBytes != 0:
+	case s.DelaysUploads():
 		return "remote.copy.lag.ms and .bytes delay its uploads"
 	case s.TierCopyMaxLag == config.Forever:
 		return "remote.copy.max.lag.ms is -1"
