@@ -199,6 +199,13 @@ func (h *helmRelease) installEarlier(commit, flags string) {
 	h.pods["strandline-0"].box.cli("kept\n", "produce before")
 }
 
+// reinstall is the manual's upgrade from a release that cannot run beside this one.
+func (h *helmRelease) reinstall(flags string) {
+	h.stopAfter(func() { h.helm("uninstall") })
+	h.helm("install" + h.store + flags)
+	h.await(3, 3)
+}
+
 func (h *helmRelease) requireRecord() {
 	require.Contains(h.t, h.exec("consume before --exit-at-end"), "kept")
 }
@@ -231,8 +238,7 @@ func TestHelmKeepsAnOpenCluster(t *testing.T) {
 	h.refused("upgrade"+h.store, keepOpen)
 	h.refused("upgrade --no-hooks"+h.store+reasons, keepOpen)
 	h.hookRefuses(reasons, keepOpen)
-	h.helm("upgrade --reuse-values --set image.tag=local")
-	h.await(3, 3)
+	h.reinstall(helmOpen)
 	require.Contains(t, h.client.cli("", "consume before --exit-at-end"), "kept")
 	require.Empty(t, h.keys())
 
@@ -277,8 +283,7 @@ func TestHelmKeepsTheUsersKeys(t *testing.T) {
 	h.refused("upgrade --set upgrade.overrideReason=a"+h.store+helmOpen, keepSecured)
 	h.refused("upgrade --set tableWriters.a.topics={t},tableWriters.a.warehouse=w"+h.store+external,
 		"tableWriters.a.clientSecretName")
-	h.helm("upgrade" + h.store + external)
-	h.await(3, 3)
+	h.reinstall(external)
 	h.requireRecord()
 	h.client.requireLogin(h.dir+"/security", "strandline-external.lb.test:9095")
 	require.Equal(t, own, h.must("GET", "secrets/strandline-security", ""))

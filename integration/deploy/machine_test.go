@@ -24,17 +24,24 @@ import (
 )
 
 // machineSetup builds a root in $1 from writable overlays of this system's programs
-// and of the tools in $2. Its /dev has no disk, and its /run no socket.
+// and of the tools in $2. Its /dev has no disk, and its /run no socket. The AWS CLI's Python may be installed
+// anywhere, and behind links.
 const machineSetup = `
 mount -t tmpfs -o mode=755 none "$1"
 cd "$1"
 mkdir -p dev/disk/by-id proc run tmp var/lib root
+python=$(readlink -f "$2/aws-cli/bin/python" || true)
 for d in /usr /etc /bin /sbin /lib /lib64 "$2"; do
   if [ -L "$d" ]; then cp -P "$d" .; elif [ -d "$d" ]; then
     mkdir -p ".$d" ".upper$d" ".work$d"
     mount -t overlay -o "lowerdir=$d,upperdir=.upper$d,workdir=.work$d" none ".$d"
   fi
 done
+if [ -x "$python" ] && ! chroot . test -x "$2/aws-cli/bin/python"; then
+  mkdir -p ".${python%/bin/*}"
+  mount --bind -o ro "${python%/bin/*}" ".${python%/bin/*}"
+  ln -sf "$python" ".$2/aws-cli/bin/${python##*/}"
+fi
 cp -a /dev/null /dev/zero /dev/urandom dev
 mount -t proc -o ro none proc
 rm -rf etc/strandline etc/systemd/system/* etc/fstab etc/hosts etc/resolv.conf usr/bin/strandline usr/bin/aws
