@@ -24,6 +24,7 @@ var (
 func enableLogins(w *world, file map[string]string) {
 	file["listeners"], file["sasl.enabled.mechanisms"] = "$WAS,SASL_PLAINTEXT://$HOST:9094", "SCRAM-SHA-256"
 	file["listener.name.sasl_plaintext.scram-sha-256.sasl.jaas.config"] = "org.apache.kafka.common.security.scram.ScramLoginModule required;"
+	file["node.principals"] = "User:ANONYMOUS" // the nodes use the plaintext listener, also without an authorizer
 	file["remote.backup.credentials.enable"] = pick(w, "true", "true", "false")
 }
 
