@@ -242,6 +242,7 @@ func (m *Manager) hostReplica(img *image.Image, w assignedReplica) error {
 			return fmt.Errorf("%w: every log directory has failed", ErrOffline)
 		}
 		if w.dir.Unlisted != nil {
+			w.dir.logUnlisted.Do(func() { m.cfg.Logger.Error("replicas stay offline", "err", w.dir.Unlisted) })
 			m.hosted.put(&replica{
 				folder: w.dir.folder(logdir.Key{Topic: w.topic.Name, Partition: w.tp.Partition},
 					logdir.PartitionMeta{Topic: w.tp.Topic}),

@@ -20,6 +20,7 @@ import (
 	"strandline/internal/disk/disktest"
 	"strandline/internal/finding"
 	"strandline/metadata/command"
+	"strandline/metadata/image"
 )
 
 func TestProduceAndCleanRestart(t *testing.T) {
@@ -390,6 +391,36 @@ func TestManyPartitions(t *testing.T) {
 		ready, reasons := again.m.Ready()
 		require.True(t, ready, "%v", reasons)
 		again.stop()
+	})
+}
+
+func TestADirectoryThatLeftLogDirsWithItsReplicasIsLoggedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fs, ctl := disktest.NewCrash(1), newController(t)
+		ctl.apply(command.FeatureSet{Name: image.VersionFeature, Level: image.BaseLevel})
+		n := startNode(t, fs, ctl, nil, twoDirs[0])
+		n.activate()
+		topic := ctl.create("t", 2, nil)
+		synctest.Wait()
+		var changes []command.PartitionChange
+		for number := range int32(2) {
+			_, now, _ := ctl.Image().Partition(cluster.TopicPartition{Topic: topic, Partition: number})
+			changes = append(changes, command.PartitionChange{
+				Partition:      number,
+				PartitionEpoch: now.PartitionEpoch + 1,
+				Leader:         now.Leader,
+				LeaderEpoch:    now.LeaderEpoch,
+				ISR:            now.ISR,
+				Layout:         &command.Layout{Replicas: now.Replicas, Dirs: []cluster.DirectoryID{n.m.dirs[0].ID}, MinISR: 1},
+			})
+		}
+		ctl.apply(command.PartitionsChanged{Topic: topic, Changes: changes})
+		n.stop()
+
+		n = startNode(t, fs, ctl.fork(t), nil, twoDirs[1])
+		n.activate()
+		n.stop()
+		require.Equal(t, 1, strings.Count(n.log.String(), "remove its entry from log-dirs.json"))
 	})
 }
 
