@@ -144,6 +144,12 @@ func (w *world) create(name string, replicas []int32, settings ...string) {
 // write appends batches to "jobs". A record's key is its value.
 func (w *world) write(batches, records int) {
 	w.Helper()
+	// franz-go holds a mutex while it retries this request. If the leader changed meanwhile, a second goroutine would
+	// wait for that mutex, and so stop the simulated clock for ever.
+	w.await("the producer has an id", func() bool {
+		_, _, err := w.client.ProducerID(ctx)
+		return err == nil
+	})
 	for b := range batches {
 		var batch []*kgo.Record
 		for r := range records {
