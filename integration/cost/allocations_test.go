@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/integration/kit"
 )
@@ -41,20 +42,39 @@ func TestAllocations(t *testing.T) {
 }
 
 // measure tells what a request allocates.
+//
+// The server also allocates for each second that passes: for its timers, and for up to 50 syncs while a log gets
+// writes. A slow machine would show that as the requests' cost. So the figure is the difference between many requests
+// and a few that take as long, and are still frequent enough to cause every sync.
 func (b *bench) measure(l load) allocated {
 	const warm = 200 // pools and buffers have what they need
-	requests := l.prepare(b, warm+l.many)
+	const fewSpacing = 10 * time.Millisecond
+	fewMax := l.many / 2
+	requests := l.prepare(b, warm+l.many+fewMax)
 	b.run(l, requests[:warm])
+
 	before := b.allocated()
 	began := time.Now()
-	b.run(l, requests[warm:])
+	b.run(l, requests[warm:][:l.many])
 	took := time.Since(began)
-	after := b.allocated()
-	// The server's timers allocate too, so a slow machine would show more. So does the reading of the counters.
-	kit.Pause(took)
-	idle := b.allocated().sub(after)
-	spent := after.sub(before).sub(idle)
-	return allocated{spent.count / float64(l.many), spent.bytes / float64(l.many)}
+	between := b.allocated()
+
+	few := min(1+int(took/fewSpacing), fewMax)
+	b.run(l.spreadOver(took, few), requests[warm+l.many:][:few])
+	spent := between.sub(before).sub(b.allocated().sub(between))
+	more := float64(l.many - few)
+	return allocated{spent.count / more, spent.bytes / more}
+}
+
+// spreadOver returns the load with a pause after each answer, so that count requests last the given time from now.
+func (l load) spreadOver(lasting time.Duration, count int) load {
+	check, due := l.check, time.Now()
+	l.check = func(t testing.TB, r kmsg.Response) {
+		check(t, r)
+		due = due.Add(lasting / time.Duration(count))
+		kit.Pause(time.Until(due))
+	}
+	return l
 }
 
 type allocated struct{ count, bytes float64 }

@@ -33,9 +33,14 @@ var waiting = []string{
 // on a busy machine.
 const spare = 0.4
 
-// backgroundClockReads is the allowance for each second that a load takes, which is
-// many on a busy machine.
-const backgroundClockReads = 100
+// backgroundPerSecond is the allowance of a kind for each second that a load takes, which is many on a busy machine.
+// Timers fire, and a lone broker syncs a log that gets writes 50 times a second, with a file that marks each sync.
+func backgroundPerSecond(kind string) float64 {
+	if kind == "fcntl" {
+		return 300 // Go makes several for each file that it opens
+	}
+	return 100
+}
 
 // TestSystemCalls bounds the system calls that a request makes, by kind.
 func TestSystemCalls(t *testing.T) {
@@ -52,7 +57,7 @@ func TestSystemCalls(t *testing.T) {
 			b.run(l, requests[:warm])
 			began := time.Now()
 			counts := trace(t, strace, b.srv.Pid(), func() { b.run(l, requests[warm:]) })
-			background := backgroundClockReads * time.Since(began).Seconds() / float64(l.n)
+			secondsEach := time.Since(began).Seconds() / float64(l.n)
 			var said []string
 			for _, kind := range slices.Sorted(maps.Keys(counts)) {
 				c := counts[kind]
@@ -65,6 +70,7 @@ func TestSystemCalls(t *testing.T) {
 					text += fmt.Sprintf(" (and %.2f in vain)", empty)
 				}
 				said = append(said, text)
+				background := backgroundPerSecond(kind) * secondsEach
 				if kind == "clock_gettime" {
 					// Background work reads the clock at each yield, in bursts of hundreds.
 					require.Less(t, each, 1+background, kind)
@@ -72,9 +78,9 @@ func TestSystemCalls(t *testing.T) {
 					// One precedes each call that could load a page of a log, and one serves the read-ahead.
 					require.LessOrEqual(t, each, l.calls["pread64"]+l.calls["sendfile"]+l.calls["pwrite64"]+1, kind)
 				} else if !slices.Contains(waiting, kind) {
-					require.LessOrEqual(t, each, l.calls[kind]+spare, kind)
+					require.LessOrEqual(t, each, l.calls[kind]+spare+background, kind)
 					// A socket that has nothing, or no room, says so before it is waited for.
-					require.LessOrEqual(t, empty, l.calls[kind]+spare, "%s in vain", kind)
+					require.LessOrEqual(t, empty, l.calls[kind]+spare+background, "%s in vain", kind)
 				}
 			}
 			t.Log(strings.Join(said, ", "))
