@@ -67,7 +67,7 @@ func (a at) batches(topic string, from int64) []recordbatch.Batch {
 	defer c.Close()
 	var out []recordbatch.Batch
 	for end := int64(-1); ; {
-		p := c.Call(kit.Fetch(11, topic, 0, from, 4<<20)).(*kmsg.FetchResponse).Topics[0].Partitions[0]
+		p := c.FetchRecords(kit.Fetch(11, topic, 0, from, 4<<20))
 		require.NoError(a.t, kerr.ErrorForCode(p.ErrorCode))
 		if end < 0 {
 			end = p.HighWatermark // not what is written meanwhile: writers may be faster

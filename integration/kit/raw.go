@@ -105,6 +105,18 @@ func (r *Raw) Call(req kmsg.Request) kmsg.Response {
 	return resp
 }
 
+// FetchRecords repeats a fetch of one partition until it brings records or an error, or its offset is at the end. A
+// single fetch comes back empty if the store outlasts its wait, as on a busy machine.
+func (r *Raw) FetchRecords(req *kmsg.FetchRequest) (p kmsg.FetchResponseTopicPartition) {
+	r.t.Helper()
+	offset := req.Topics[0].Partitions[0].FetchOffset
+	Eventually(r.t, time.Minute, fmt.Sprint("a fetch at offset ", offset, " brings records"), func() bool {
+		p = r.Call(req).(*kmsg.FetchResponse).Topics[0].Partitions[0]
+		return p.ErrorCode != 0 || len(p.RecordBatches) > 0 || offset >= p.HighWatermark
+	})
+	return p
+}
+
 // Try is Call on a connection that may break: the error is returned, and whether
 // the request was done is then not known.
 func (r *Raw) Try(req kmsg.Request) (kmsg.Response, error) {

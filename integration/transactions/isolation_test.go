@@ -282,9 +282,7 @@ func TestCompactionOfTransactionsOnEveryReplica(t *testing.T) {
 		l.put(0, "filler", 1500)
 		l.end(0, true)
 		var b kmsg.RecordBatch
-		require.NoError(t,
-			b.ReadFrom(c.Call(kit.Fetch(12, ledgerTopic, 0, marker,
-				1)).(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches))
+		require.NoError(t, b.ReadFrom(c.FetchRecords(kit.Fetch(12, ledgerTopic, 0, marker, 1)).RecordBatches))
 		return b.FirstOffset > marker || b.NumRecords == 0
 	})
 	end = l.mix(6, 10)
