@@ -85,7 +85,7 @@
 // and Copy, a write rate can exceed what the disk sustains.
 //
 // Settings are the defaults, with these exceptions. Retention runs twice a second, and deletes
-// files after 100 ms. In Upload and Replay it waits 10 s, or Kafka would delete segments before it
+// files after 100 ms. With a tier it waits 10 s, or Kafka would delete segments before it
 // has synced them. In Saturation, Steady and Java, min.insync.replicas is 3, so neither side
 // gains by dropping a follower. In Compaction, the cleaners look for work every 10 ms.
 // Every broker is also a controller. Kafka gets socket buffers that

@@ -72,9 +72,7 @@ func (s *setup) sharedSettings() map[string]string {
 	}
 	if s.tiered {
 		set["remote.log.manager.task.interval.ms"] = "100" // Kafka uploads only at this interval
-	}
-	if s.tiered && !s.tierInMemory {
-		// The tier's writes delay the log's syncs. Kafka stops if it deletes a segment whose sync is still pending.
+		// An upload can outrun the log's sync. Kafka stops if it deletes a segment whose sync is still pending.
 		set["log.segment.delete.delay.ms"] = "10000"
 	}
 	if s.manyPartitions {
