@@ -73,9 +73,10 @@
 // gets 1,000 single records a second on six partitions, for at least four minutes, and then that shape for
 // at least three. Failovers get no further warm-up, because Kafka's default session timeout of 9 s decides them.
 //
-// On two cores, the first compaction has hit that limit, so Kafka may improve further there. At 4 MB/s, the production
-// shape left the cores too busy for fair latencies. Between runs, some rates of both sides have differed by 50 % or
-// more. With its start script's heap of 1 GiB, Kafka took 1,100 MB in LightProduction, on Java 17.
+// On two cores, the first compaction has hit that limit, so Kafka may improve further there. At 3 or 4 MB/s, the
+// production shape has left the cores too busy for fair latencies. Between runs, some rates of both sides have differed
+// by a factor of two, and those that write to the disk by four. With the same heap, Kafka's resident memory has been
+// 790 MB in one run and 3,800 MB in another.
 //
 // The sides take turns, in alternating order, while the other side idles. Each turn prints what
 // that idling cost. Before each load that writes much, and each turn of Produce, free memory
