@@ -63,7 +63,7 @@ func Headlines(s *report.Cluster, verdict *HealthProblem) []*HealthProblem {
 func FirstProblem(s *report.Cluster) *HealthProblem {
 	lost := cmp.Or(stoppedByErrorProblem(s), stateProblem(s, report.Hung, report.Fenced, report.Unreachable))
 	if s.Offline+s.UnderReplicated > 0 {
-		lost = cmp.Or(lost, offlineDirProblem(s))
+		lost = cmp.Or(lost, offlineDirProblem(s), findingProblem(s, HealthProblem{Code: report.CodeDirectoryUnlisted}))
 	}
 	lost = cmp.Or(lost, strandedReplicasProblem(s), stateProblem(s, report.Stopping, report.Starting))
 	refusal := cmp.Or(fullDiskProblem(s), recoveryProblem(s))

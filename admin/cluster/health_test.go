@@ -86,6 +86,7 @@ func TestTheHeadlineIsTheWorstCause(t *testing.T) {
 	}
 	n := s.Nodes
 	failed := []finding.Finding{{Code: report.CodeDirectoryOffline, Text: "/a has failed"}}
+	unlisted := []finding.Finding{{Code: report.CodeDirectoryUnlisted, Text: "/c has left log.dirs"}}
 	resume := report.Holds{{Hold: hold.Hold{Code: hold.AwaitsResume}}}
 	require.Empty(t, Headlines(s, FirstProblem(s)))
 	for _, step := range []struct {
@@ -99,6 +100,7 @@ func TestTheHeadlineIsTheWorstCause(t *testing.T) {
 		{func() { n[1].StoreError, n[2].StoreError = "a", "b" }, "nodes 1,2 cannot use the object store"},
 		{func() { s.UnderMinISR = 2 }, "2 partitions below min ISR, refusing acks=all"},
 		{func() { n[0].State = report.Starting }, "node 0 is starting"},
+		{func() { n[2].Findings = unlisted }, "node 2: /c has left log.dirs"},
 		{func() { n[1].Findings = failed }, "node 1: /a has failed"},
 		{func() { n[0].State, n[3].State = report.Fenced, report.Fenced }, "nodes 0,3 are fenced"},
 		{func() { n[2].Full = []string{"/b is full"} }, "node 2: /b is full"},

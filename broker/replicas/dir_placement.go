@@ -104,6 +104,16 @@ func (m *Manager) chooseDir(p *image.Partition) *dir {
 	return best
 }
 
+// UnlistedDirErrors has the cause and the remedy for each directory that has left log.dirs with replicas in it.
+func (m *Manager) UnlistedDirErrors() (errs []error) {
+	for _, d := range m.absent {
+		if d.replicas.Load() > 0 {
+			errs = append(errs, d.Unlisted)
+		}
+	}
+	return errs
+}
+
 // ReplicaSize is the size of a replica, or of a future replica, in one log directory.
 type ReplicaSize struct {
 	Topic     string

@@ -394,7 +394,7 @@ func TestManyPartitions(t *testing.T) {
 	})
 }
 
-func TestADirectoryThatLeftLogDirsWithItsReplicasIsLoggedOnce(t *testing.T) {
+func TestADirectoryThatLeftLogDirsWithItsReplicasIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs, ctl := disktest.NewCrash(1), newController(t)
 		ctl.apply(command.FeatureSet{Name: image.VersionFeature, Level: image.BaseLevel})
@@ -417,8 +417,13 @@ func TestADirectoryThatLeftLogDirsWithItsReplicasIsLoggedOnce(t *testing.T) {
 		ctl.apply(command.PartitionsChanged{Topic: topic, Changes: changes})
 		n.stop()
 
-		n = startNode(t, fs, ctl.fork(t), nil, twoDirs[1])
+		ctl = ctl.fork(t)
+		n = startNode(t, fs, ctl, nil, twoDirs[1])
 		n.activate()
+		require.Len(t, n.m.UnlistedDirErrors(), 1)
+		ctl.apply(command.TopicDeleted{Topic: topic})
+		synctest.Wait()
+		require.Empty(t, n.m.UnlistedDirErrors(), "a directory without replicas may leave")
 		n.stop()
 		require.Equal(t, 1, strings.Count(n.log.String(), "remove its entry from log-dirs.json"))
 	})

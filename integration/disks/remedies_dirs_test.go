@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"strandline/integration/kit"
 )
 
 func TestRemediesForDamagedLogStarts(t *testing.T) {
@@ -147,6 +149,28 @@ func TestRemediesForALostLogDirectory(t *testing.T) {
 		b.removeKnownDir(dirs[1])
 		requireOneLost(b)
 	})
+}
+
+// With other replicas the partition stays online, and only the status can tell why one of them never catches up.
+func TestRemedyForAFollowersDirectoryThatIsNotListed(t *testing.T) {
+	t.Parallel()
+	c := kit.StartCluster(t, 3, nil)
+	c.CreateTopic("t", 1, 3, "remote.storage.enable=false")
+	c.Write("t", 0, "kept")
+	c.AwaitInSync("t")
+	id := c.Leader("t", 0)%3 + 1
+	node := c.Node(id)
+	node.Stop()
+	node.Set("log.dirs", filepath.Join(node.Dir, "other"))
+	c.Start(id)
+	kit.Eventually(t, kit.ClusterTimeout, "the status names the directory", func() bool {
+		out, _, _ := node.CLI("", "cluster", "status")
+		return strings.Contains(out, "is not in log.dirs any more (list it again")
+	})
+	node.Stop()
+	node.Set("log.dirs", filepath.Join(node.Dir, "logs"))
+	c.Start(id)
+	c.AwaitInSync("t")
 }
 
 func TestRemedyForAPartitionInTwoDirectories(t *testing.T) {

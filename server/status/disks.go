@@ -14,13 +14,16 @@ const codeFewInodes finding.Code = "few-free-inodes"
 // inodeCountTimeout bounds how long a disk that has begun to hang delays a probe.
 const inodeCountTimeout = 200 * time.Millisecond
 
-// offlineDirFindings names the log directories that have failed.
+// offlineDirFindings names the log directories that have failed, or have left log.dirs with their replicas.
 func (r *Reporter) offlineDirFindings() (findings []finding.Finding) {
 	for _, d := range r.Replicas.Space.DirStatuses() {
 		if d.Offline != nil {
 			text := fmt.Sprintf("log directory %s has failed: %v", d.Path, d.Offline)
 			findings = append(findings, finding.Finding{Code: report.CodeDirectoryOffline, Text: text})
 		}
+	}
+	for _, err := range r.Replicas.UnlistedDirErrors() {
+		findings = append(findings, finding.Finding{Code: report.CodeDirectoryUnlisted, Text: err.Error()})
 	}
 	return findings
 }
