@@ -82,7 +82,6 @@ func TestAWSAfterAnUpgrade(t *testing.T) {
 	r.apply()
 	before := r.brokers()
 	upgrade()
-	r.vars["insecure"] = true
 	const setting = `settings = { "num.partitions" = "2" }`
 	r.edit(setting)
 	assert.Contains(t, r.applyText(), "These brokers are outdated: 1.")
