@@ -85,14 +85,13 @@
 // turn, all files are synced. That sync is not timed, and turns last seconds. So except in Upload
 // and Copy, a write rate can exceed what the disk sustains.
 //
-// Settings are the defaults, with these exceptions. Retention runs twice a second, and deletes
-// files after 100 ms. With a tier it waits 10 s, or Kafka would delete segments before it
-// has synced them. In Saturation, Steady and Java, min.insync.replicas is 3, so neither side
-// gains by dropping a follower. In Compaction, the cleaners look for work every 10 ms.
-// Every broker is also a controller. Kafka gets socket buffers that
-// the kernel sizes, as Strandline's are. Each Kafka broker gets the JVM's flags and the heap of 6 GiB that Kafka's
-// manual advises. The used part of that heap is most of its resident memory. The benchmark warns if the machine has too
-// little memory for that, or if java is older than the manual recommends.
+// Settings are the defaults, with these exceptions. Retention runs twice a second, and deletes files after 100 ms. With
+// a tier it waits 10 s, or Kafka would delete segments before it has synced them. In Saturation, Steady and Java,
+// min.insync.replicas is 3, so neither side gains by dropping a follower. In Compaction, the cleaners look for work
+// every 10 ms. Every broker is also a controller. Kafka gets socket buffers that the kernel sizes, as Strandline's are.
+// Each Kafka broker gets the JVM's flags and the heap of 6 GiB that Kafka's manual advises. The used part of that heap
+// is most of its resident memory. The benchmark warns if the machine has too little memory for that, or if java is
+// older than the manual recommends.
 //
 // Only the uploads and Replay have a tier, which is a directory. Kafka uses
 // LocalTieredStorage from its test fixtures. That copies and reads files, without the syncs and
