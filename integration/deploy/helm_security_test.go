@@ -183,15 +183,24 @@ func (h *helmRelease) writeTopicsJob() string {
 	return "job.yaml"
 }
 
-// installEarlier installs the chart of a commit with its binary, and writes a record.
-func (h *helmRelease) installEarlier(commit, flags string) {
-	binary, found := kit.EarlierBuild(h.t, commit)
+// earlierRelease is a commit with its server.
+type earlierRelease struct{ commit, binary string }
+
+// buildEarlier must run before newHelmRelease, in whose private network Go could download nothing.
+func buildEarlier(t *testing.T, commit string) earlierRelease {
+	helmTool(t)
+	binary, found := kit.EarlierBuild(t, commit)
 	if !found {
-		h.t.Skip("this checkout lacks " + commit)
+		t.Skip("this checkout lacks " + commit)
 	}
-	h.binaries = map[string]string{"strandline:previous": binary}
+	return earlierRelease{commit, binary}
+}
+
+// installEarlier installs the chart of a release with its binary, and writes a record.
+func (h *helmRelease) installEarlier(earlier earlierRelease, flags string) {
+	h.binaries = map[string]string{"strandline:previous": earlier.binary}
 	dir := h.t.TempDir()
-	boxShell(h.t, repoPath(h.t), `git archive "$1" terraform/helm | tar -x -C "$2"`, commit, dir)
+	boxShell(h.t, repoPath(h.t), `git archive "$1" terraform/helm | tar -x -C "$2"`, earlier.commit, dir)
 	h.chart = filepath.Join(dir, chartDir)
 	h.helm("install --set image.tag=previous" + h.store + flags)
 	h.chart = ""
@@ -229,11 +238,12 @@ func (h *helmRelease) convert(flags string) {
 
 // An open cluster of 0.15 stays open, until it is converted on purpose.
 func TestHelmKeepsAnOpenCluster(t *testing.T) {
+	earlier := buildEarlier(t, lastOpenRelease)
 	h := newHelmRelease(t)
 	if h == nil {
 		return
 	}
-	h.installEarlier(lastOpenRelease, "")
+	h.installEarlier(earlier, "")
 	const reasons = " --set upgrade.overrideReason=a,security.convertReason=a"
 	h.refused("upgrade"+h.store, keepOpen)
 	h.refused("upgrade --no-hooks"+h.store+reasons, keepOpen)
@@ -269,6 +279,7 @@ func TestHelmKeepsAnOpenCluster(t *testing.T) {
 
 // A cluster of 0.15, secured with the user's own Secret, keeps that Secret. It needs no domain.
 func TestHelmKeepsTheUsersKeys(t *testing.T) {
+	earlier := buildEarlier(t, lastOpenRelease)
 	h := newHelmRelease(t)
 	if h == nil {
 		return
@@ -278,7 +289,7 @@ func TestHelmKeepsTheUsersKeys(t *testing.T) {
 		h.image.Root+"/usr/bin", filepath.Dir(deployTool(t, "kubectl")))
 	own := h.must("GET", "secrets/strandline-security", "")
 	const external = " --set external.type=LoadBalancer"
-	h.installEarlier(lastOpenRelease, " --set security.enabled=true"+external)
+	h.installEarlier(earlier, " --set security.enabled=true"+external)
 
 	h.refused("upgrade --set upgrade.overrideReason=a"+h.store+helmOpen, keepSecured)
 	h.refused("upgrade --set tableWriters.a.topics={t},tableWriters.a.warehouse=w"+h.store+external,
@@ -300,11 +311,12 @@ func TestHelmKeepsTheUsersKeys(t *testing.T) {
 // A secured cluster of the previous release gets the new names under its authority, and can go back.
 func TestHelmUpgradesASecuredCluster(t *testing.T) {
 	kit.OnlyLong(t)
+	earlier := buildEarlier(t, kit.PreviousRelease)
 	h := newHelmRelease(t)
 	if h == nil {
 		return
 	}
-	h.installEarlier(kit.PreviousRelease, "")
+	h.installEarlier(earlier, "")
 	before := h.keys()
 	h.helm("upgrade" + h.store)
 	h.await(3, 3)
