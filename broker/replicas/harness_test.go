@@ -208,6 +208,13 @@ func startNode(t testing.TB, fs disk.FS, ctl *controller, props map[string]strin
 func tryNode(
 	t testing.TB, fs disk.FS, ctl *controller, props map[string]string, hook func(string), dirs ...string,
 ) (*node, error) {
+	return tryNodeWith(t, fs, ctl, props, func(cfg *Config) { cfg.Hook = hook }, dirs...)
+}
+
+// tryNodeWith lets a test change the config before the manager's goroutines read it.
+func tryNodeWith(
+	t testing.TB, fs disk.FS, ctl *controller, props map[string]string, change func(*Config), dirs ...string,
+) (*node, error) {
 	if err := disk.EnsureDir(fs, metadataDir); err != nil {
 		return nil, err
 	}
@@ -226,7 +233,7 @@ func tryNode(
 		Logger:   logger,
 		Registry: prometheus.NewRegistry(),
 	})
-	n.m = New(Config{
+	cfg := Config{
 		Expiry:        expirytest.Clock(time.Now),
 		Withheld:      withholdNothing,
 		FS:            fs,
@@ -234,12 +241,13 @@ func tryNode(
 		Broker:        brokerConfig(t, props),
 		Watch:         ctl,
 		ImageComplete: true,
-		Hook:          hook,
 		Logger:        logger,
 		Throttles:     n.throttles,
 		Deletions:     &n.holds,
 		TierHolds:     n.holds.ofTier,
-	})
+	}
+	change(&cfg)
+	n.m = New(cfg)
 	return n, n.m.Start(context.Background())
 }
 

@@ -160,11 +160,9 @@ func TestMove(t *testing.T) {
 func TestMoveToldToTheController(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs, ctl := disktest.NewCrash(1), newController(t)
-		n := startNode(t, fs, ctl, nil, twoDirs...)
-		synctest.Wait() // the reporter's first round reads the config
 		var mu sync.Mutex
 		told := map[cluster.TopicPartition]cluster.DirectoryID{}
-		n.m.cfg.Assign = func(
+		assign := func(
 			_ context.Context, dirs map[cluster.TopicPartition]cluster.DirectoryID, _ []cluster.TopicPartition,
 		) error {
 			mu.Lock()
@@ -172,6 +170,8 @@ func TestMoveToldToTheController(t *testing.T) {
 			maps.Copy(told, dirs)
 			return nil
 		}
+		n, err := tryNodeWith(t, fs, ctl, nil, func(cfg *Config) { cfg.Assign = assign }, twoDirs...)
+		require.NoError(t, err)
 		n.activate()
 		topic := ctl.create("t", 1, nil)
 		synctest.Wait()

@@ -217,6 +217,7 @@ func loseUnsyncedFirstSegment(t *testing.T, policy string, age time.Duration) {
 func TestFailedReplicaIsReportedAsLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, tp := withPeer(t, disktest.NewCrash(1))
+		synctest.Wait() // the reporter reads the config for the new replica
 		reports := make(chan cluster.DirectoryID, 1)
 		n.m.cfg.Assign = func(
 			_ context.Context, dirs map[cluster.TopicPartition]cluster.DirectoryID, _ []cluster.TopicPartition,
