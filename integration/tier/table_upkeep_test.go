@@ -222,7 +222,8 @@ func TestAMergeOfAnotherHistoryReplacesLocalRecordsOnlyWithConsent(t *testing.T)
 			b.resume()
 			b.flushStore()
 			b.Freeze()
-			logs, metadata := b.backUp("logs"), b.backUp("metadata")
+			// The store goes back too. A claim that is renewed before the kill would tell the next start of a restore.
+			logs, metadata, store := b.backUp("logs"), b.backUp("metadata"), b.backUp("tier")
 			b.Signal(syscall.SIGCONT)
 			own := &kgo.Record{Topic: "t", Key: []byte("own"), Value: []byte("only on the disk")}
 			require.NoError(t, b.cl.ProduceSync(t.Context(), own).FirstErr())
@@ -233,6 +234,7 @@ func TestAMergeOfAnotherHistoryReplacesLocalRecordsOnlyWithConsent(t *testing.T)
 			}
 			logs()
 			metadata()
+			store()
 			b.resume()
 			b.writeRows(15, 45)
 			b.awaitOneObject(45)
