@@ -164,7 +164,10 @@ func heldRecords(s shell, name string) {
 	require.NoError(s.t, syscall.Mkfifo(gate, 0o600))
 	worker := s.reader(name, "--share", name, "--format", "%v",
 		"--exec", `cat '`+gate+`' -; echo " $RECORD_TOPIC $RECORD_PARTITION $RECORD_OFFSET $RECORD_KEY $RECORD_ATTEMPT"`)
-	g := s.awaitQueue(name, "a record is held", func(g shareGroup) bool { return len(g.Queue.Held) > 0 })
+	// The command asks for the members and for the queue in two requests, and the worker can join between them.
+	g := s.awaitQueue(name, "a member holds a record", func(g shareGroup) bool {
+		return len(g.Members) > 0 && len(g.Queue.Held) > 0
+	})
 	require.Contains(s.t, []int64{1, 2}, g.Queue.Held[g.Members[0].MemberID],
 		"one record, and perhaps that of kgo's extra fetch")
 	require.Regexp(s.t, regexp.QuoteMeta(g.Members[0].MemberID)+` +\S+ +\S+ +[12] +held:0`,
