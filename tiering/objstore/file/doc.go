@@ -17,8 +17,8 @@
 //     temporary files and empty folders, is removed by the next Open.
 //   - F4 A folder that cannot be used at Open is tried again by each call.
 //   - F5 A store that has written, and then finds neither its temporary folder
-//     nor any name in the root that it has written to, counts as unmounted. Put
-//     and List fail until one is back.
+//     nor a file under any name in the root that it has written to, counts as
+//     unmounted. Put and List fail until one is back.
 //
 // Goroutines: none. Errors: *objstore.Error.
 package file

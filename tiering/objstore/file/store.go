@@ -110,7 +110,8 @@ func (s *Store) hasWritten() bool {
 }
 
 // checkMounted fails if the store's temporary folder and all that it has written to are gone (F5). Other entries prove
-// nothing. A bare mount point can hold files, and a tmpFolder that a crashed process has left.
+// nothing. A bare mount point can hold files, a tmpFolder that a crashed process has left, and the empty folders of a
+// Put that the unmount has interrupted.
 func (s *Store) checkMounted(op objstore.Verb, key string) error {
 	if !s.hasWritten() {
 		return nil
@@ -123,7 +124,14 @@ func (s *Store) checkMounted(op objstore.Verb, key string) error {
 		return s.wrapError(op, key, err)
 	}
 	for _, name := range names {
-		if _, own := s.written.Load(name); own {
+		if _, own := s.written.Load(name); !own {
+			continue
+		}
+		found, err := s.holdsFile(s.path(name))
+		if err != nil {
+			return s.wrapError(op, key, err)
+		}
+		if found {
 			return nil
 		}
 	}
@@ -135,6 +143,24 @@ func (s *Store) checkMounted(op objstore.Verb, key string) error {
 		Cause:  errors.New("an empty directory has replaced that of the store"),
 		Remedy: "mount its disk; if the objects are lost for good, restart the broker",
 	}
+}
+
+// holdsFile reports whether name is a file, or a folder with a file at any depth.
+func (s *Store) holdsFile(name string) (bool, error) {
+	info, err := s.fs.Stat(name)
+	if err != nil || !info.Dir {
+		return err == nil, ignoreMissing(err)
+	}
+	children, err := s.fs.List(name)
+	if err != nil {
+		return false, ignoreMissing(err)
+	}
+	for _, child := range children {
+		if found, err := s.holdsFile(path.Join(name, child)); found || err != nil {
+			return found, err
+		}
+	}
+	return false, nil
 }
 
 const notAFolderRemedy = "remote.store.url must name a directory, or one that can be made"

@@ -45,6 +45,31 @@ func TestOtherFilesInABareMountPointAreNoObjects(t *testing.T) {
 	require.ErrorContains(t, putOne(s, "a/2"), "mount its disk")
 }
 
+// F5. An interrupted Put may have made its key's folders in the mount point.
+func TestAnUnmountAtEachStepOfAPutIsNoticed(t *testing.T) {
+	for step, interrupted := 0, true; interrupted; step++ {
+		crash := disktest.NewCrash(1)
+		fs := disktest.NewFault(crash, nil)
+		s := open(t, fs, "/var/tier")
+		require.NoError(t, putOne(s, "a/b/1"))
+		calls := 0
+		fs.SetInjector(func(disktest.Op) error {
+			if calls++; calls == step+1 {
+				require.NoError(t, crash.RemoveAll("/var/tier"))
+				require.NoError(t, crash.MkdirAll("/var/tier/.strandline-tmp"))
+			}
+			return nil
+		})
+		_ = putOne(s, "a/b/2")
+		fs.SetInjector(nil)
+		if interrupted = calls > step; interrupted {
+			require.ErrorContains(t, putOne(s, "a/b/3"), "mount its disk", "step %d", step)
+		} else {
+			require.Greater(t, step, 5)
+		}
+	}
+}
+
 func TestAStoreThatWroteNothingLeavesItsMountPointEmpty(t *testing.T) {
 	fs := disktest.NewCrash(1)
 	require.NoError(t, fs.MkdirAll("/var/tier"))
