@@ -34,17 +34,17 @@ func TestCommandsReachTheGivenCluster(t *testing.T) {
 		far.Ready.ClusterID)
 	near.fails(1, "", []string{"topic", "delete", "orders", "--admin", far.Admin}, near.Ready.ClusterID,
 		far.Ready.ClusterID)
-	near.fails(1, "", []string{"topic", "delete", "orders", "--admin", "http://" + deadAddr(t)},
+	near.fails(1, "", []string{"topic", "delete", "orders", "--admin", "http://" + kit.FreeAddr(t)},
 		"no admin listener answers")
 	near.fails(1, "", []string{"cluster", "forget", "7", "--admin", far.Admin}, near.Ready.ClusterID, far.Ready.ClusterID)
 
 	file := filepath.Join(t.TempDir(), "far.properties")
-	require.NoError(t, os.WriteFile(file, []byte("bootstrap.servers="+deadAddr(t)+","+far.Addr), 0o600))
+	require.NoError(t, os.WriteFile(file, []byte("bootstrap.servers="+kit.FreeAddr(t)+","+far.Addr), 0o600))
 	near.does("", "topic", "delete", "orders", "--command-config", file)
 	require.Empty(t, far.does("", "topic", "list", "--names"))
 
 	// A broker behind a tunnel advertises an address that is another broker's here.
-	tunnel := deadAddr(t)
+	tunnel := kit.FreeAddr(t)
 	kit.Start(t, map[string]string{
 		"listeners":            "PLAINTEXT://" + tunnel,
 		"advertised.listeners": "PLAINTEXT://" + near.Addr,

@@ -3,7 +3,6 @@ package process
 import (
 	"context"
 	"encoding/json"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -253,7 +252,7 @@ func itoa(n int) string { b, _ := json.Marshal(n); return string(b) }
 
 // mistakes checks that common user errors get a remedy.
 func mistakes(s shell) {
-	down := deadAddr(s.t)
+	down := kit.FreeAddr(s.t)
 	foreign := otherCluster(s.t)
 	typo := filepath.Join(s.t.TempDir(), "typo.properties")
 	require.NoError(s.t, os.WriteFile(typo, []byte("log.dirz=/x\n"), 0o600))
@@ -378,15 +377,6 @@ func otherCluster(t *testing.T) string {
 	}))
 	t.Cleanup(other.Close)
 	return other.URL
-}
-
-// deadAddr is an address with no listener.
-func deadAddr(t *testing.T) string {
-	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	defer ln.Close()
-	return ln.Addr().String()
 }
 
 func TestPrecedenceOfSources(t *testing.T) {
