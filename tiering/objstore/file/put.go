@@ -54,7 +54,7 @@ func (s *Store) writeTempFile(
 ) (uint32, error) {
 	f, err := s.fs.Create(tmp)
 	if errors.Is(err, os.ErrNotExist) {
-		if err := s.checkMounted(objstore.VerbPut, key); err != nil {
+		if err := s.checkMounted(ctx, objstore.VerbPut, key); err != nil {
 			return 0, err
 		}
 		// Recreate the temporary folder: another process that could not see our lock has removed it as stale.

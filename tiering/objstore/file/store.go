@@ -112,7 +112,7 @@ func (s *Store) hasWritten() bool {
 // checkMounted fails if the store's temporary folder and all that it has written to are gone (F5). Other entries prove
 // nothing. A bare mount point can hold files, a tmpFolder that a crashed process has left, and the empty folders of a
 // Put that the unmount has interrupted.
-func (s *Store) checkMounted(op objstore.Verb, key string) error {
+func (s *Store) checkMounted(ctx context.Context, op objstore.Verb, key string) error {
 	if !s.hasWritten() {
 		return nil
 	}
@@ -127,12 +127,8 @@ func (s *Store) checkMounted(op objstore.Verb, key string) error {
 		if _, own := s.written.Load(name); !own {
 			continue
 		}
-		found, err := s.holdsFile(s.path(name))
-		if err != nil {
-			return s.wrapError(op, key, err)
-		}
-		if found {
-			return nil
+		if found, err := s.holdsObject(ctx, name); found || err != nil {
+			return err
 		}
 	}
 	return &objstore.Error{
@@ -145,22 +141,14 @@ func (s *Store) checkMounted(op objstore.Verb, key string) error {
 	}
 }
 
-// holdsFile reports whether name is a file, or a folder with a file at any depth.
-func (s *Store) holdsFile(name string) (bool, error) {
-	info, err := s.fs.Stat(name)
-	if err != nil || !info.Dir {
-		return err == nil, ignoreMissing(err)
-	}
-	children, err := s.fs.List(name)
-	if err != nil {
-		return false, ignoreMissing(err)
-	}
-	for _, child := range children {
-		if found, err := s.holdsFile(path.Join(name, child)); found || err != nil {
-			return found, err
-		}
-	}
-	return false, nil
+// holdsObject reports whether a name in the root is an object, or a folder with one at any depth.
+func (s *Store) holdsObject(ctx context.Context, name string) (found bool, err error) {
+	s.walk(ctx, "", name, "", func(info objstore.Info, failed error) bool {
+		top, _, _ := strings.Cut(info.Key, "/")
+		found, err = top == name, failed
+		return !found && err == nil
+	})
+	return found, err
 }
 
 const notAFolderRemedy = "remote.store.url must name a directory, or one that can be made"
@@ -334,7 +322,7 @@ func (s *Store) List(ctx context.Context, prefix, after string) iter.Seq2[objsto
 			yield(objstore.Info{}, s.wrapError(objstore.VerbList, prefix, err))
 			return
 		}
-		if err := s.checkMounted(objstore.VerbList, prefix); err != nil {
+		if err := s.checkMounted(ctx, objstore.VerbList, prefix); err != nil {
 			yield(objstore.Info{}, err)
 			return
 		}

@@ -42,6 +42,10 @@ func TestOtherFilesInABareMountPointAreNoObjects(t *testing.T) {
 	for _, leftover := range []string{".strandline-tmp", "notes"} {
 		require.NoError(t, fs.MkdirAll("/var/tier/"+leftover))
 	}
+	require.NoError(t, fs.MkdirAll("/var/tier/a"))
+	foreign, err := fs.Create("/var/tier/about")
+	require.NoError(t, err)
+	require.NoError(t, foreign.Close())
 	require.ErrorContains(t, putOne(s, "a/2"), "mount its disk")
 }
 
