@@ -50,21 +50,25 @@ func (b *lockedBuffer) String() string {
 	return b.b.String()
 }
 
-// startTimeout is generous, because test machines may be busy.
-const startTimeout = 60 * time.Second
+// startTimeout allows for a busy machine. Azurite computes for 3 s before it listens. Linux shares the processors
+// by session and each broker of a test has its own, so a server here can get a few percent of a core.
+const startTimeout = 5 * time.Minute
+
+var errNotReady = errors.New("not ready")
 
 func start(t testing.TB, p serverProgram) *Server {
 	t.Helper()
 	binary := Tool(t, p.name)
+	var m *Server
 	var err error
 	for range 3 { // another process may take the port first
-		var m *Server
-		if m, err = startOnce(t, p, binary); err == nil {
-			return m
+		m, err = startOnce(t, p, binary)
+		if err == nil || errors.Is(err, errNotReady) { // a new start would not help a slow server
+			break
 		}
 	}
 	require.NoError(t, err)
-	return nil
+	return m
 }
 
 // freePorts returns n different loopback ports that were free a moment ago.
@@ -163,7 +167,7 @@ func retryUntilSuccess(ctx context.Context, exited chan error, try func() error)
 			exited <- exit
 			return errors.Join(errors.New("the server exited"), exit)
 		case <-ctx.Done():
-			return fmt.Errorf("not ready after %v: %w", startTimeout, err)
+			return fmt.Errorf("%w after %v: %w", errNotReady, startTimeout, err)
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
