@@ -153,11 +153,11 @@ func unreachableStores(t *testing.T, d driver) {
 		change(&c)
 		return objstore.Probe(t.Context(), d.open(t, c))
 	}
-	err := probe(func(c *httpstore.Config) {
-		closed := httptest.NewServer(nil)
-		closed.Close()
-		c.Endpoint = closed.URL
-	})
+	// Nothing listens at a connection's own port, and no other test's server can take it.
+	conn, err := net.Dial("tcp", strings.TrimPrefix(cfg.Endpoint, "http://"))
+	require.NoError(t, err)
+	defer conn.Close()
+	err = probe(func(c *httpstore.Config) { c.Endpoint = "http://" + conn.LocalAddr().String() })
 	require.NotContains(t, objstore.Remedy(err), "TLS")
 	require.ErrorIs(t, err, objstore.ErrUnavailable)
 	require.Contains(t, objstore.Remedy(err), "remote.store.endpoint")
