@@ -305,3 +305,25 @@ func TestAnAnswerAfterTheLeadershipLeavesNoDoubt(t *testing.T) {
 		require.False(t, pause.InDoubt())
 	})
 }
+
+func TestAnAppendInDoubtFailsIfTheReplicaGoesOfflineDuringItsWrite(t *testing.T) {
+	for want, end := range map[error]func(*member){
+		ErrClosed:  func(a *member) { _ = a.Close(false) },
+		ErrStorage: func(a *member) { a.TakeOffline(disktest.ErrInjected) },
+	} {
+		withTrio(t, testSettings(), func(t *testing.T, c *trio, a, b, z *member) {
+			pause := a.doubt()
+			release := a.hang(disktest.OpKind.Mutates)
+			var ack *PendingAck
+			go func() { _, ack = c.writeWithOneAck(a) }()
+			synctest.Wait()
+			offline := a.PauseAppends(onlyIn(0)).Done()
+			go end(a) // Close waits for the append
+			<-offline
+			release()
+			require.NotNil(t, ack)
+			require.ErrorIs(t, ack.Err(), want)
+			require.False(t, pause.InDoubt())
+		})
+	}
+}
