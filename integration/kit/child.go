@@ -31,3 +31,8 @@ func StartChild(cmd *exec.Cmd) error {
 	starts() <- func() { result <- cmd.Start() }
 	return <-result
 }
+
+// ownSession gives a server its own share of the processors, which Linux divides by session (autogroup). A store then
+// keeps up with its brokers, and a broker's low-priority threads yield to the broker, and not to every other test.
+// The long forms measure, so there a server stays in the test's session, as Apache Kafka does.
+func ownSession() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setsid: !Long()} }

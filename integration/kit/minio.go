@@ -79,6 +79,7 @@ func (m *MinIO) Start() {
 	m.cmd.Env = append(m.cmd.Environ(), "MINIO_ROOT_USER="+MinIOUser, "MINIO_ROOT_PASSWORD="+MinIOPassword,
 		"MINIO_UPDATE=off", "MINIO_BROWSER=off",
 		"MINIO_KMS_SECRET_KEY="+MinIOKMSKey+":c3RyYW5kbGluZS10ZXN0LWtleS1vZi0zMi1ieXRlcyE=")
+	m.cmd.SysProcAttr = ownSession()
 	if err := StartChild(m.cmd); err != nil {
 		m.t.Fatal(err)
 	}

@@ -218,10 +218,7 @@ func (s *Server) Spawn() {
 	defer log.Close()
 	s.log = log.Name()
 	s.cmd.Stderr = log
-	// Linux shares the processors by session (autogroup). In a session of its own the
-	// server's low-priority threads yield to the server, and not to every other test.
-	// The long forms measure, so there it stays in the test's session, as Apache Kafka does.
-	s.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: !Long()}
+	s.cmd.SysProcAttr = ownSession()
 	if err := StartChild(s.cmd); err != nil {
 		s.t.Fatal(err)
 	}
