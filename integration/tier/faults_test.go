@@ -64,6 +64,8 @@ func newFaults(t *testing.T, m *kit.MinIO, prefix string) *faults {
 	b := start(t, fast(m.Properties(prefix), map[string]string{
 		"remote.store.endpoint":     "http://" + proxy.Addr,
 		"remote.upload.deadline.ms": "8000",
+		// The claim to the store lasts three intervals. The shared MinIO can be too slow to renew a shorter one.
+		"remote.manifest.interval.ms": "1000",
 	}))
 	return &faults{broker: b, m: m, proxy: proxy, prefix: prefix}
 }
