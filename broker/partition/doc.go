@@ -137,7 +137,7 @@
 //   - P29 A leader in doubt acknowledges acks=1 only below the high watermark, or as it steps down for a successor that
 //     has the write. Min ISR never fails such a write.
 //   - P30 A leader that has yet to learn the later epochs of its tenure serves its electable followers, and pauses for the
-//     controller, as if the epoch had not risen.
+//     controller, as if the epoch had not risen. A leader that is ahead of the controller's question pauses too.
 //
 // # Errors
 //

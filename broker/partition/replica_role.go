@@ -16,6 +16,13 @@ type role struct {
 	firstEpoch cluster.LeaderEpoch // the first epoch of this unbroken leadership; set only if leading
 }
 
+// isIn reports whether the role belongs to a tenure. That includes a leader whose epoch has since risen without an
+// election (P30).
+func (r *role) isIn(tenure cluster.Tenure) bool {
+	ledInLast := r.leading && r.firstEpoch <= tenure.Last && tenure.Last <= r.LeaderEpoch
+	return ledInLast || tenure.Has(r.LeaderEpoch)
+}
+
 // minISR returns the effective min.insync.replicas.
 func (r *role) minISR(t *config.Topic) int {
 	if r.MinISR > 0 {
