@@ -327,3 +327,19 @@ func TestAnAppendInDoubtFailsIfTheReplicaGoesOfflineDuringItsWrite(t *testing.T)
 		})
 	}
 }
+
+func TestAnAnswerOfAnOfflineReplicaPutsItsRunningAppendInDoubt(t *testing.T) {
+	withTrio(t, testSettings(), func(t *testing.T, c *trio, a, b, z *member) {
+		release := a.hang(disktest.OpKind.Mutates)
+		var ack *PendingAck
+		go func() { _, ack = c.writeWithOneAck(a) }()
+		synctest.Wait()
+		pause := a.PauseAppends(onlyIn(0))
+		a.TakeOffline(disktest.ErrInjected)
+		pause.NoteAnswer(cluster.NoOffset)
+		release()
+		require.NotNil(t, ack)
+		require.ErrorIs(t, ack.Err(), ErrStorage)
+		require.False(t, pause.InDoubt())
+	})
+}
