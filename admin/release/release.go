@@ -9,7 +9,7 @@ import (
 
 // Number is the release that this source is, or leads up to. The Makefile reads this line, and refuses a tag that
 // differs.
-const Number = "0.17.0"
+const Number = "0.18.0"
 
 // Identify returns the version and commit of the running binary. The arguments come from linker flags, and win unless
 // empty.

@@ -9,9 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"strandline/broker/mirror"
-	"strandline/metadata/command"
-	"strandline/metadata/image"
-	"strandline/metadata/request"
 )
 
 func TestOnlyAnUnknownTopicCountsAsDeleted(t *testing.T) {
@@ -36,16 +33,9 @@ func TestOnlyAnUnknownTopicCountsAsDeleted(t *testing.T) {
 	})
 }
 
-func TestOwnRetentionNeedsARetentionAndUpgradedNodes(t *testing.T) {
+func TestOwnRetentionNeedsARetention(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		// The double of the controller fails the test if it gets a request. A real one of 0.16 would drop the setting.
-		alter := func() error { return w.brokers[2].Alter(t.Context(), "old", mirror.Change{OwnRetention: new(true)}) }
-		require.ErrorIs(t, alter(), errNoRetentionSet)
-		w.apply(command.BrokerRegistered{
-			ID:       3,
-			Features: map[string]request.FeatureRange{image.VersionFeature: {Min: 1, Max: image.BaseLevel}},
-			Defaults: map[string]string{"own:log.retention.ms": "-1"},
-		})
-		require.ErrorContains(t, alter(), "needs format level 10")
+		err := w.brokers[2].Alter(t.Context(), "old", mirror.Change{OwnRetention: new(true)})
+		require.ErrorIs(t, err, errNoRetentionSet)
 	})
 }

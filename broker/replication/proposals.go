@@ -9,7 +9,7 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/internal/chans"
-	"strandline/internal/due"
+	"strandline/internal/cluster"
 	"strandline/metadata/request"
 )
 
@@ -49,7 +49,7 @@ func (m *Manager) sendProposals() {
 		// The metadata log has one record for each run of a topic's partitions, and every node copies the topic for each
 		// command.
 		slices.SortStableFunc(waiting, func(a, b partition.ISRProposal) int {
-			return due.Compare(a.Partition, b.Partition)
+			return cluster.ComparePartitions(a.Partition, b.Partition)
 		})
 		for batch := range slices.Chunk(waiting, proposalsPerRequest) {
 			for i, err := range m.submitISRProposals(batch) {

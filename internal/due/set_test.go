@@ -20,7 +20,7 @@ func TestASetReturnsEachMemberOnceAndInOrder(t *testing.T) {
 		s.Add(tp)
 		added = append(added, tp)
 	}
-	slices.SortFunc(added, Compare)
+	slices.SortFunc(added, cluster.ComparePartitions)
 	require.Equal(t, slices.Compact(added), s.Sorted())
 	require.Len(t, s.blocks, 3*256/64)
 }

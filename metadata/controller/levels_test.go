@@ -83,19 +83,3 @@ func TestAStoredRegistrationHoldsNothingBack(t *testing.T) {
 	f.must(request.UnregisterBroker{Broker: 7})
 	require.ErrorContains(t, f.ask(request.RegisterNode{Node: gone}), "node 7 supports level 2")
 }
-
-func TestANodeOfThePreviousReleaseHoldsTheNewestLevelBack(t *testing.T) {
-	f := newFleet(t, 1)
-	raise := request.UpdateFeatures{Updates: []request.FeatureUpdate{
-		{Name: image.VersionFeature, Level: image.NewestLevel, Type: request.FeatureUpgrade},
-	}}
-	voter := request.Node{ID: 7, Roles: []string{config.RoleController}, MaxLevel: image.BaseLevel}
-	f.must(request.RegisterNode{Node: voter})
-	require.ErrorContains(t, f.ask(raise), "these nodes lack: 7. Upgrade them to 0.17")
-	require.Equal(t, image.BaseLevel, f.img.Level())
-
-	voter.MaxLevel = image.NewestLevel
-	f.must(request.RegisterNode{Node: voter})
-	f.must(raise)
-	require.Equal(t, image.NewestLevel, f.img.Level())
-}

@@ -21,13 +21,8 @@ func (i *Image) JournalState() request.JournalState {
 	return request.JournalState(i.configs[journalPseudoBroker][journalStateKey])
 }
 
-// JournalStateRecords returns the records that set JournalState. They raise the level first, because a recovery by
-// release 0.16 would ignore the journal.
-func (i *Image) JournalStateRecords(state request.JournalState) ([]command.Record, error) {
-	raise, err := i.NewestLevelRecords(config.JournalKey)
-	if err != nil {
-		return nil, err
-	}
+// JournalStateRecords returns the records that set JournalState.
+func JournalStateRecords(state request.JournalState) []command.Record {
 	change := command.ConfigChange{Key: journalStateKey, Value: string(state), Delete: state == request.JournalAbsent}
-	return append(raise, pseudoBrokerConfigRecords(journalPseudoBroker, []command.ConfigChange{change})...), nil
+	return pseudoBrokerConfigRecords(journalPseudoBroker, []command.ConfigChange{change})
 }

@@ -54,7 +54,7 @@ func TestMisfitsLeaveTheClusterAlone(t *testing.T) {
 				"card":  map[string]any{"node": request.Node{ID: 5, Version: "v1", MaxLevel: 1}},
 			})
 		require.NoError(t, err)
-		require.Contains(t, reply.Refusal, "upgrade every node to 0.16 first")
+		require.Contains(t, reply.Refusal, "upgrade every node to 0.17 first")
 
 		after := a.Raft()
 		require.Equal(t, [2]uint64{before.Term, before.LastIndex}, [2]uint64{after.Term, after.LastIndex})

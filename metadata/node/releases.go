@@ -9,10 +9,10 @@ import (
 )
 
 // previousMinor is the minor version of the previous release, the oldest that may run beside this one (D12).
-const previousMinor = 16
+const previousMinor = 17
 
 // isOldVersion reports whether a version is of a release before the previous one. A development build, such as
-// 0.16.0-dev+COMMIT, counts as the release that it leads up to. Whoever builds a binary may give it any version, so one
+// 0.17.0-dev+COMMIT, counts as the release that it leads up to. Whoever builds a binary may give it any version, so one
 // that has no number passes, and so does this node's own.
 func isOldVersion(version, own string) bool {
 	var major, minor int

@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	oldVersion = "0.15.0-dev+9071d784"
-	newVersion = "0.17.0"
-	remedy     = "upgrade every node to 0.16 first, or stop all nodes and start each with " + newVersion
+	oldVersion = "0.16.0-dev+0b3b13a9"
+	newVersion = "0.18.0"
+	remedy     = "upgrade every node to 0.17 first, or stop all nodes and start each with " + newVersion
 )
 
 // running sets the version with which the machines start next.
@@ -63,7 +63,7 @@ func TestTheControllerRefusesAnOldRelease(t *testing.T) {
 		c.stop()
 		running(oldVersion, c)
 		refused[*node.ConfigError](c, "node 3 runs version "+oldVersion)
-		running("0.16.0-dev+0b3b13a9", c)
+		running("0.17.0-dev+874e3e9c", c)
 		f.up(c)
 	})
 }

@@ -13,8 +13,7 @@ const (
 	JournalDropped JournalState = "dropped"
 )
 
-// SetJournalState changes the journal's state if that is From, and otherwise does nothing. Leaving JournalAbsent raises
-// the format level to 10, and is refused while a node lacks that level. The answer is nil.
+// SetJournalState changes the journal's state if that is From, and otherwise does nothing. The answer is nil.
 type SetJournalState struct{ From, To JournalState }
 
 func (SetJournalState) isRequest() {}

@@ -28,8 +28,6 @@ func TestATrimNeedsTheControllerOnlyIfTheWindowMayBeClosed(t *testing.T) {
 	features := image.SupportedFeatures()
 	features[image.OpeningsFeature] = request.FeatureRange{}
 	w.AddBroker(command.BrokerRegistered{ID: 1, Features: features, Defaults: bucket.SharedDefaults()})
-	require.NoError(t, open(true), "the controller is of release 0.16")
-
 	w.Apply(image.KnownOpeningsRecords(1)...)
 	require.ErrorIs(t, open(true), request.ErrNotController)
 	require.NoError(t, open(false))

@@ -18,7 +18,7 @@ func (r *Reporter) StoreUsage() *report.StoreUsage {
 		return nil
 	}
 	prices := maps.Clone(r.Broker.Store.Prices)
-	delete(prices, billing.Zone) // release 0.16 leaves this price out, so it would look like a mismatch
+	delete(prices, billing.Zone) // release 0.17 leaves this price out, so it would look like a mismatch
 	return &report.StoreUsage{Reading: r.Parts.Meter.Read(), Prices: prices}
 }
 

@@ -55,11 +55,8 @@ func (r *Reporter) addJournal(t *report.Tier, q Query, answers map[cluster.Broke
 			output.NodesText(without), config.JournalKey)
 		warn(&t.Store, asStoreWarnings(findingsOf(report.CodeJournalBehind, text)...)...)
 	}
-	for topic := range q.img.Topics() {
-		if cluster.IsCoordinatorTopic(topic.Name) || !q.includesTopic(topic) {
-			continue
-		}
-		if why := cmp.Or(j.Unused, journal.UncoveredReason(topic, r.TopicConfig(topic), r.Meta.Catalog())); why != "" {
+	for topic, why := range journal.Uncovered(q.img, j.Unused, r.TopicConfig, r.Meta.Catalog()) {
+		if q.includesTopic(topic) {
 			j.NotCovered = append(j.NotCovered, report.UncoveredTopic{Topic: topic.Name, Reason: why})
 		}
 	}

@@ -17,8 +17,8 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// A recovery reads the journal on the basis of a snapshot. It uses the pieces only of the topics that it knows, and
-// release 0.16 refuses only a snapshot with the raised level. This file keeps that basis in the store (B11).
+// A recovery reads the journal on the basis of a snapshot. It uses the pieces only of the topics that it knows. This
+// file keeps that basis in the store (B11).
 
 // stopRetryPause is the pause while a stopping broker waits for the claims.
 const stopRetryPause = 100 * time.Millisecond

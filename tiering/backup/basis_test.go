@@ -26,9 +26,7 @@ func newBasisWorld(t *testing.T) *basisWorld {
 	w := &basisWorld{newHealingWorld(t), images.New(t)}
 	w.images.Apply(command.NodeRegistered{Node: request.Node{ID: 1, MaxLevel: image.NewestLevel}})
 	w.images.AddBroker(command.BrokerRegistered{ID: 1, Features: image.SupportedFeatures()})
-	records, err := w.images.Image().JournalStateRecords(request.JournalOpen)
-	require.NoError(t, err)
-	w.images.Apply(records...)
+	w.images.Apply(image.JournalStateRecords(request.JournalOpen)...)
 	w.img = w.images.Image()
 	w.writer.cfg.Point = func() image.HistoryPoint {
 		return image.HistoryPoint{Index: w.img.Index(), Restores: w.img.RestoreNumber()}

@@ -101,9 +101,7 @@ func TestOffsetsWaitAnHourForTheJournal(t *testing.T) {
 func TestANewTopicIsSavedAtOnceOnlyWithAJournal(t *testing.T) {
 	for state, want := range map[request.JournalState]int{request.JournalAbsent: 0, request.JournalOpen: 1} {
 		b := images.New(t)
-		records, err := b.Image().JournalStateRecords(state)
-		require.NoError(t, err)
-		b.Apply(records...)
+		b.Apply(image.JournalStateRecords(state)...)
 		w := newHealingWorld(t).writer
 		created := image.TopicChange{New: &image.Topic{Name: "t"}}
 		w.MetadataChanged(nil, &image.Delta{From: b.Image(), To: b.Image(), Topics: []image.TopicChange{created}})

@@ -20,6 +20,11 @@ type Series struct {
 	Restores   uint32 // image.Image.RestoreNumber
 }
 
+// PresentSeries returns the series that a cluster writes now, from its ownership of the store and its image.
+func PresentSeries(owner interface{ Generation() uint64 }, img interface{ RestoreNumber() uint32 }) Series {
+	return Series{Generation: owner.Generation(), Restores: img.RestoreNumber()}
+}
+
 // Compare orders series by age, the earliest first.
 func (s Series) Compare(other Series) int {
 	return cmp.Or(cmp.Compare(s.Generation, other.Generation), cmp.Compare(s.Restores, other.Restores))

@@ -26,7 +26,6 @@ type LogTail struct {
 	// WrittenMs is when the last record was written. It is 0 if the local log has no records.
 	WrittenMs int64 `json:"writtenMs"`
 	// Epoch is the leader epoch of the log's last offset below StoreEnd. It is nil if the log has no such offset.
-	// Release 0.16 sends neither this nor Checked.
 	Epoch *cluster.LeaderEpoch `json:"epoch,omitempty"`
 	// Checked is restoreddisks.Guard.WritesAreChecked.
 	Checked bool `json:"checked,omitempty"`

@@ -1,26 +1,15 @@
 package recovery
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/cluster"
-	"strandline/metadata/command"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
 )
-
-func TestANodeOfThePreviousReleaseBlocksTheRecoveryOfAnArchive(t *testing.T) {
-	old, w := lostCluster(t), newWorld(t, "new", 1, nil)
-	old.create("orders", 1, map[string]string{config.MirrorNameKey: "old", config.MirrorOwnRetentionKey: "true"})
-	w.do(command.NodeRegistered{Node: request.Node{ID: 7, MaxLevel: image.BaseLevel}})
-	require.Contains(t, strings.Join(w.plan(Request{}, old).plan.Obstacles, "\n"), "needs format level 10")
-	w.do(command.FeatureSet{Name: image.VersionFeature, Level: image.NewestLevel})
-	require.Empty(t, w.plan(Request{}, old).plan.Obstacles)
-}
 
 func TestGapsReturnUnlessNewRecordsWillFillThem(t *testing.T) {
 	old, w := lostCluster(t), newWorld(t, "new", 1, nil)

@@ -84,7 +84,7 @@ func (ve *verification) findJournalGaps(ctx context.Context) (map[cluster.TopicP
 		return nil, fmt.Errorf("no controller confirms the catalog: %w", err)
 	}
 	img := ve.Image()
-	own := journalobject.Series{Generation: ve.Ownership.Generation(), Restores: img.RestoreNumber()}
+	own := journalobject.PresentSeries(ve.Ownership, img)
 	listed = slices.DeleteFunc(listed, func(o journalobject.Object) bool { return o.Name.Series != own })
 	topics := map[cluster.TopicID]replay.Topic{}
 	for t := range img.Topics() {
