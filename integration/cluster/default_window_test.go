@@ -109,8 +109,7 @@ func (c *windowCluster) requireRestorable(topics ...string) {
 	}
 }
 
-// No node of the previous release stores an opening. So each mistake here would be erased at once, by a broker of this
-// release that took the window for closed.
+// A mistake opens the window, whichever of the two releases has the controller or the broker.
 func TestMistakesDuringAnUpgradeCanBeUndone(t *testing.T) {
 	previous, ok := kit.EarlierBuild(t, kit.PreviousRelease)
 	if !ok {

@@ -11,8 +11,11 @@ import (
 	"strandline/integration/kit"
 )
 
-// raisedLevel is the format level that an upgrade gives every cluster.
-const raisedLevel = 9
+// A cluster of the previous release begins at firstLevel. A controller of this release gives it raisedLevel.
+const (
+	firstLevel  = 9
+	raisedLevel = 10
+)
 
 // upgradedCluster began on the previous release.
 type upgradedCluster struct {
@@ -21,13 +24,14 @@ type upgradedCluster struct {
 	admin        *kadm.Client
 	records      []string // of the topic "t"
 	transactions int      // committed to the topic "once"
+	level        int      // the format level that the nodes must have
 }
 
 func newUpgradedCluster(t *testing.T, voters int) *upgradedCluster {
 	c := kit.NewCluster(t, voters, map[string]string{
 		"offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "3",
 	})
-	return &upgradedCluster{Cluster: c, t: t, admin: kadm.NewClient(c.Client())}
+	return &upgradedCluster{Cluster: c, t: t, admin: kadm.NewClient(c.Client()), level: firstLevel}
 }
 
 // begin stores records, an offset, and a transaction.version that is not the default.
@@ -57,9 +61,12 @@ func (c *upgradedCluster) writeAndCommit() {
 func (c *upgradedCluster) requireWhole() {
 	t := c.t
 	c.AwaitInSync("t", "once", "__consumer_offsets")
+	if c.Node(c.Controller()).Build == "" {
+		c.level = raisedLevel
+	}
 	for _, s := range c.Nodes {
 		kit.Eventually(t, kit.ClusterTimeout, "the node knows the format level", func() bool {
-			return s.Feature(levelFeature) == raisedLevel
+			return s.Feature(levelFeature) == c.level
 		})
 		require.Equal(t, 1, s.Feature("transaction.version"))
 	}

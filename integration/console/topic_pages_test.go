@@ -84,7 +84,7 @@ func TestTablesFitMediumScreens(t *testing.T) {
 			6: "≥ 2026-01-08", 7: rate, 8: rate, 9: reader + ", " + reader, 10: "at least 123,456,789",
 		}},
 		{"nodes", "/", "#nodes", map[int]string{
-			2: "eu-central-1a", 3: host, 4: "10,000", 5: "30,000", 7: "0.17.0-dev+0123456789ab", 8: "123 days 23 h",
+			2: "eu-central-1a", 3: host, 4: "10,000", 5: "30,000", 7: "0.18.0-dev+0123456789ab", 8: "123 days 23 h",
 		}},
 		{"clients", "/console/clients", "#clients", map[int]string{
 			0: "2001:db8:85a3:1234:5678:8a2e:370:7334", 1: "User:oidc:ann@example.com",

@@ -15,11 +15,16 @@ import (
 )
 
 // PreviousRelease is the commit of the release before this one. integration/long.mk reads this line.
-const PreviousRelease = "0b3b13a9"
+const PreviousRelease = "874e3e9c"
 
-// earlierToolchain builds earlier commits. They were released with that series, and their libraries may refuse a later
-// one.
-const earlierToolchain = "go1.26.8"
+// toolchainOf returns the Go that builds an earlier commit. The commit was released with that series, and its libraries
+// may refuse a later one.
+func toolchainOf(commit string) string {
+	if commit == PreviousRelease {
+		return "go1.27.5"
+	}
+	return "go1.26.8"
+}
 
 // EarlierBuild returns the server of an earlier commit. It builds that once for each machine, and keeps it with the
 // tools. It returns false in a checkout without that history, where the long forms fail instead.
@@ -51,7 +56,7 @@ func buildCommit(t testing.TB, commit string, flags []string, binary string) {
 	run := func(dir, name string, args ...string) string {
 		cmd := exec.Command(name, args...)
 		cmd.Dir = dir
-		cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOTOOLCHAIN="+earlierToolchain, "GOROOT=")
+		cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOTOOLCHAIN="+toolchainOf(commit), "GOROOT=")
 		out, err := cmd.CombinedOutput()
 		require.NoError(t, err, "%s %v: %s", name, args, out)
 		return strings.TrimSpace(string(out))

@@ -104,7 +104,7 @@ func TestTimestampBoundsSurviveThePreviousRelease(t *testing.T) {
 	s.line(0, "tier verify")
 	got, said := s.dates(marchFlags)
 	require.Equal(t, "03-01 03-02 03-03", got)
-	require.Contains(t, said, "reading up to 2005 records")
+	require.Empty(t, said, "the previous release skips the object of May too")
 	require.Zero(t, s.Stop())
 
 	s.Build = ""
