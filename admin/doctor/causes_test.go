@@ -96,7 +96,10 @@ func TestOneCauseIsShownOnce(t *testing.T) {
 		"an unfinished recovery": {
 			[]change{
 				func(f *Facts) { f.Status.Nodes[0].Recovery = "unfinished" },
-				tier(report.Tier{Store: warned(report.CodeNeedsRecovery), Backup: &report.Backup{MetadataError: "waits"}}),
+				tier(report.Tier{
+					Store:  warned(report.CodeNeedsRecovery),
+					Backup: &report.Backup{MetadataFindings: []finding.Finding{{Text: "waits"}}},
+				}),
 			},
 			"store-may-need-a-recovery [store-is-unusable metadata-is-not-saved]",
 		},

@@ -37,13 +37,14 @@ func TestWhateverTierStatusWarnsOfIsPassedOn(t *testing.T) {
 		return report.Tier{Partitions: []report.TierPartition{p}}
 	}
 	compaction := func(c report.TierCompaction) report.Tier { return row(report.TierPartition{TierCompaction: &c}) }
+	warning, denied := finding.Finding{Code: report.CodeStoreWarning, Text: "odd"}, []finding.Finding{{Text: "denied"}}
 	for want, status := range map[string]report.Tier{
-		"store-needs-attention [] []":  {Store: report.Store{Warnings: []string{"of an earlier release"}}},
+		"store-needs-attention [] []":  {Store: report.Store{WarningFindings: []finding.Finding{warning}}},
 		"object-cannot-be-read [] [t]": {Damage: []report.DamagedObjects{{Topic: "t", Objects: 2}}},
-		"metadata-is-not-saved [] []":  {Backup: &report.Backup{MetadataError: "denied"}},
-		"deletion-fails [] []":         {DeletionErrors: []string{"locked"}},
+		"metadata-is-not-saved [] []":  {Backup: &report.Backup{MetadataFindings: denied}},
+		"deletion-fails [] []":         {Undeleted: denied},
 		"tiering-is-paused [] []":      {Holds: report.Holds{{Hold: hold.Hold{Code: "any"}}}},
-		"tiering-error [] [t]":         row(report.TierPartition{LastError: "denied"}),
+		"tiering-error [] [t]":         row(report.TierPartition{LastErrorFindings: denied}),
 		"attached-topic-waits [] [t]":  row(report.TierPartition{Attachment: &report.Attachment{Waiting: "behind"}}),
 		"log-is-not-whole [] [t]":      row(report.TierPartition{Tails: []report.Tail{{Broker: 2}}}),
 		"compaction-error [] [t]":      compaction(report.TierCompaction{Failure: &report.CompactionFailure{}}),

@@ -81,12 +81,6 @@ func TestNothingRefersToAnErrorThatTheHeadlineLacks(t *testing.T) {
 	require.NotContains(t, strings.Join(textsBelowHeadline(status), "\n"), finding.SeeStoreError)
 }
 
-func TestAStatusWithoutCodesKeepsEveryText(t *testing.T) {
-	status := statusWithRevokedKey()
-	OmitRepeats(status)
-	require.Equal(t, statusWithRevokedKey(), status)
-}
-
 func TestAHoldThatIsTheHeadlineIsNotRepeated(t *testing.T) {
 	unmounted, other := hold.Hold{Code: "unmounted"}, hold.Hold{Code: "other"}
 	status := &report.Tier{

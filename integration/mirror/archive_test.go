@@ -34,9 +34,7 @@ func TestAnArchiveOutlastsAGapARecoveryAndItsPromotion(t *testing.T) {
 		archive.run("mirror create old --source "+source.Node(1).Addr),
 		"mirror alter old --own-retention",
 	)
-	require.Regexp(t, `strandline.version +9 `, archive.run("cluster feature list"))
 	archive.run("mirror alter old --own-retention")
-	require.Regexp(t, `strandline.version +10 `, archive.run("cluster feature list"))
 	archive.await("the topic has its own retention", func(m mirror.Status) bool {
 		return len(m.Topics) == 1 && m.Topics[0].OwnRetention && m.Topics[0].State == mirror.TopicCaughtUp
 	})

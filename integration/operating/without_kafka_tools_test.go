@@ -51,7 +51,7 @@ func TestConfigsFeaturesAndMovesNeedNoKafkaTools(t *testing.T) {
 	require.Contains(t, run(1, "cluster feature set strandline.version=4"), "cannot be lowered")
 	require.Contains(t, run(1, "cluster feature set transaction.version=1"), "downgrade")
 	run(0, "cluster feature set transaction.version=1 --downgrade")
-	shows("cluster feature list", `(?s)strandline.version +9 .*transaction.version +1 `)
+	shows("cluster feature list", `(?s)strandline.version +10 .*transaction.version +1 `)
 
 	awaitReplicas := func(want ...int32) {
 		t.Helper()

@@ -66,8 +66,7 @@ func TestTheStoreIsInOrderOnlyForAllBrokers(t *testing.T) {
 	require.Equal(t, "brokers 1,3: no route", joinTexts(all.Store.LastErrorFindings))
 }
 
-// Broker 2 stands for release 0.9, which sends texts without findings.
-func TestAMixedClusterReportsTheErrorsOfBothReleases(t *testing.T) {
+func TestTheTextsOfAStatusHaveEachBrokersFindings(t *testing.T) {
 	bubble(t, func(k *kit) {
 		k.topic("shop", images.Healthy(1, 2))
 		denied := []finding.Finding{finding.OfCause("no-access", "denied")}
@@ -78,11 +77,13 @@ func TestAMixedClusterReportsTheErrorsOfBothReleases(t *testing.T) {
 		}
 		deriveTexts(&current)
 		k.answer(1, tierCall.method, current)
+		noRoute := findingsOf("any", "no route")
 		k.answer(2, tierCall.method, report.Tier{
-			Store:          report.Store{LastError: "no route", Warnings: []string{"no claim"}},
-			Backup:         &report.Backup{MetadataError: "no route"},
-			Partitions:     []report.TierPartition{{Topic: "shop", ReportedBy: 2, LastError: "a bad block"}},
+			Store:          report.Store{LastErrorFindings: noRoute, WarningFindings: findingsOf("any", "no claim")},
+			Backup:         &report.Backup{MetadataFindings: noRoute},
+			Partitions:     []report.TierPartition{{Topic: "shop", ReportedBy: 2, LastErrorFindings: findingsOf("any", "a bad block")}},
 			DeletionErrors: []string{"old: no route"},
+			Undeleted:      findingsOf("any", "old: no route"),
 		})
 		status := fetch[report.Tier](k, report.TierPath)
 		require.Equal(k, "broker 1: denied; broker 2: no route", status.Store.LastError)

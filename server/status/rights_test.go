@@ -50,7 +50,7 @@ func TestNoResponseNamesAHiddenTopic(t *testing.T) {
 			Waits:  []request.Wait{{Cause: request.WaitOffline, Message: "payroll-1"}},
 		}
 		k.answer(1, sizesCall.method, map[string]int64{tp.Topic.String(): 1})
-		k.answer(1, tierCall.method, report.Tier{Store: report.Store{LastError: "payroll-0"}})
+		k.answer(1, tierCall.method, report.Tier{Store: report.Store{LastErrorFindings: findingsOf("any", "payroll-0")}})
 		k.answer(1, report.ProbeMethod, report.ProbeResult{Serving: true, StoreError: "payroll-0"})
 		for topic, shown := range map[string]bool{"*": true, "shop": false} {
 			k.mayDescribe(map[access.ResourceType]string{access.Cluster: access.ClusterName, access.Topic: topic})
