@@ -57,7 +57,7 @@ func GapsOf(skipped map[int32]request.SkippedOffsets) (gaps Gaps) {
 	for _, partition := range slices.Sorted(maps.Keys(skipped)) {
 		s := skipped[partition]
 		if s.Earlier > 0 {
-			gaps = append(gaps, Gap{Partition: partition, Last: s.EarlierEnd - 1, Offsets: s.Earlier})
+			gaps = append(gaps, Gap{Partition: partition, First: s.EarlierFrom, Last: s.EarlierEnd - 1, Offsets: s.Earlier})
 		}
 		for _, r := range s.Ranges {
 			gaps = append(gaps, Gap{Partition: partition, First: r.From, Last: r.To - 1, Offsets: int64(r.To - r.From)})
@@ -69,13 +69,20 @@ func GapsOf(skipped map[int32]request.SkippedOffsets) (gaps Gaps) {
 // Gaps are the gaps of one topic.
 type Gaps []Gap
 
+// GapsInLog returns an archive's gaps that its log start has not passed.
+func (t TopicStatus) GapsInLog() Gaps {
+	return slices.DeleteFunc(slices.Clone(t.Gaps), func(g Gap) bool {
+		return !t.OwnRetention || g.Last < t.Partitions[g.Partition].LogStart
+	})
+}
+
 // String names each gap.
 func (gs Gaps) String() string {
 	texts := make([]string, len(gs))
 	for i, g := range gs {
 		texts[i] = fmt.Sprintf("%d to %d of partition %d", g.First, g.Last, g.Partition)
 		if g.Offsets <= int64(g.Last-g.First) {
-			texts[i] = fmt.Sprintf("%d offsets up to %d of partition %d", g.Offsets, g.Last, g.Partition)
+			texts[i] = fmt.Sprintf("%s (%d of them)", texts[i], g.Offsets)
 		}
 	}
 	return strings.Join(texts, ", ")

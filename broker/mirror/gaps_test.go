@@ -37,5 +37,5 @@ func TestGapsAreNamed(t *testing.T) {
 		2: {Ranges: []request.OffsetRange{{From: 0, To: 1}}},
 		0: {Earlier: 4, EarlierEnd: 20, Ranges: []request.OffsetRange{{From: 30, To: 40}}},
 	})
-	require.Equal(t, "4 offsets up to 19 of partition 0, 30 to 39 of partition 0, 0 to 0 of partition 2", gaps.String())
+	require.Equal(t, "0 to 19 of partition 0 (4 of them), 30 to 39 of partition 0, 0 to 0 of partition 2", gaps.String())
 }

@@ -21,6 +21,8 @@ type PartitionState struct {
 	Lag       int64          `json:"lag"`
 	// LagSeconds also grows while the source does not answer. It is -1 if this leader has never tried to copy.
 	LagSeconds float64 `json:"lagSeconds"`
+	// StalledSeconds is Progress.Stalled.
+	StalledSeconds float64 `json:"stalledSeconds,omitempty"`
 	// SyncedAt is the latest moment whose source end is committed here. It is zero if this leader knows none.
 	SyncedAt time.Time `json:"syncedAt,omitzero"`
 	// Compared says that the last record was compared with the source, and no fetch has failed since (M4).
@@ -57,6 +59,8 @@ type Progress struct {
 	latest   observedEnd
 	pending  []observedEnd // not yet committed here, in rising order
 	syncedAt time.Time
+	// committed is the partition's own high watermark, with the last observation before it got there.
+	committed observedEnd
 }
 
 type observedEnd struct {
@@ -84,6 +88,9 @@ func (p *Progress) Observe(end cluster.Offset, at time.Time) {
 
 // Commit records the partition's own high watermark.
 func (p *Progress) Commit(highWatermark cluster.Offset) {
+	if highWatermark > p.committed.offset {
+		p.committed = observedEnd{highWatermark, p.latest.at}
+	}
 	for len(p.pending) > 0 && p.pending[0].offset <= highWatermark {
 		p.syncedAt = p.pending[0].at
 		p.pending = slices.Delete(p.pending, 0, 1)
@@ -111,6 +118,12 @@ func (p *Progress) Lag(began, now time.Time) time.Duration {
 		return 0
 	}
 	return now.Sub(p.syncedAt)
+}
+
+// Stalled returns for how long the copy has neither advanced nor been known to be caught up. Unlike Lag, it is short
+// while a backlog is being copied.
+func (p *Progress) Stalled(began, now time.Time) time.Duration {
+	return min(now.Sub(began), now.Sub(p.syncedAt), now.Sub(p.committed.at))
 }
 
 // TombstoneWindow returns how long a compacted topic may stay behind its source before a gap stops it. If

@@ -25,3 +25,20 @@ func TestProgressNeverUnderstatesTheLag(t *testing.T) {
 		}
 	}
 }
+
+func TestACopyIsStalledOnlyWhileItNeitherAdvancesNorIsCaughtUp(t *testing.T) {
+	began := time.Unix(1000, 0)
+	at := func(minutes int) time.Time { return began.Add(time.Duration(minutes) * time.Minute) }
+	var p Progress
+	require.Equal(t, 5*time.Minute, p.Stalled(began, at(5)), "the source has never answered")
+	p.Observe(100, at(6))
+	p.Commit(10)
+	require.Equal(t, time.Minute, p.Stalled(began, at(7)), "a backlog is being copied")
+	p.Observe(100, at(8))
+	p.Commit(10)
+	require.Equal(t, 3*time.Minute, p.Stalled(began, at(9)), "the source tells its end, but gives no records")
+	p.Commit(100)
+	p.Observe(100, at(20))
+	p.Commit(100)
+	require.Zero(t, p.Stalled(began, at(20)), "the topic is idle")
+}

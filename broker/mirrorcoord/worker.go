@@ -40,6 +40,7 @@ type worker struct {
 
 	mu             sync.Mutex
 	last           roundSummary
+	blockedSince   time.Time // zero unless the last round had a problem that blocks records
 	listingNotes   []finding.Finding
 	sourceTopics   map[string]mirror.SourceTopic // of the last full round that got a listing
 	inventory      mirror.Inventory
@@ -51,6 +52,7 @@ type roundSummary struct {
 	Began, CheckedAt time.Time
 	Groups           []mirror.GroupStatus
 	Problems, Notes  []finding.Finding
+	BlockedSeconds   float64 // see mirror.Status
 }
 
 // turn is a lock for which a goroutine can stop waiting.
@@ -126,6 +128,11 @@ func (w *worker) runRound(ctx context.Context, full bool) *round {
 	defer w.mu.Unlock()
 	w.logNew(w.last.Problems, r.problems)
 	w.last.Began, w.last.Problems = began, r.problems
+	if !slices.ContainsFunc(r.problems, mirror.BlocksRecords) {
+		w.blockedSince = time.Time{}
+	} else if w.blockedSince.IsZero() {
+		w.blockedSince = began
+	}
 	if r.listed != nil {
 		w.listingNotes = slices.Concat(r.clusterRight.Notes(), r.patternNotes)
 		w.last.CheckedAt, w.last.Groups = began, mirror.GroupStatuses(r.groups, func(string) bool { return true })
@@ -157,6 +164,9 @@ func (w *worker) summary() roundSummary {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	s := w.last
+	if !w.blockedSince.IsZero() {
+		s.BlockedSeconds = time.Since(w.blockedSince).Seconds()
+	}
 	s.Problems = slices.Concat(s.Problems, w.schemaProblems)
 	s.Notes = slices.Concat(w.listingNotes, s.Notes)
 	return s

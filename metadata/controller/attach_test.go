@@ -191,3 +191,13 @@ func TestAClusterThatIsClosedItselfCanStillBeOpenedOnPurpose(t *testing.T) {
 	f.must(attach)
 	require.False(t, f.img.InheritsClosedRecords())
 }
+
+func TestAnAttachedTopicGetsTheGapsOfItsSource(t *testing.T) {
+	f := attachedFleet(t, config.AttachFollowed, 0)
+	later := attachT(config.AttachFollowed, 0)
+	for _, gaps := range [][]request.OffsetRange{{{From: 10, To: 20}}, nil} { // a mirror can withdraw a gap
+		later.Topics[0].Skipped = map[int32]request.SkippedOffsets{0: {Ranges: gaps}}
+		f.must(later)
+		require.Equal(t, gaps, f.img.SkippedOffsets(f.tp()).Ranges)
+	}
+}

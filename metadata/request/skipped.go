@@ -16,10 +16,11 @@ type OffsetRange struct{ From, To cluster.Offset }
 // SkippedOffsets holds the offsets of a mirror partition that its source deleted before they were copied. They are
 // ranges, so that a repeated report counts once. The methods do not change their receiver.
 type SkippedOffsets struct {
-	// Earlier counts the skipped offsets below EarlierEnd, whose ranges are no longer kept.
-	Earlier    int64
-	EarlierEnd cluster.Offset
-	Ranges     []OffsetRange // sorted, with gaps between them
+	// Earlier counts the skipped offsets in [EarlierFrom, EarlierEnd), whose ranges are no longer kept.
+	Earlier     int64
+	EarlierFrom cluster.Offset `json:",omitempty"`
+	EarlierEnd  cluster.Offset
+	Ranges      []OffsetRange // sorted, with gaps between them
 }
 
 // Count returns the number of skipped offsets.
@@ -37,6 +38,9 @@ func (s SkippedOffsets) With(more ...OffsetRange) SkippedOffsets {
 	slices.SortFunc(all, func(a, b OffsetRange) int { return cmp.Compare(a.From, b.From) })
 	s.Ranges = nil
 	for _, r := range all {
+		if r.From < r.To { // a recovery can put the log's end before the earlier gaps
+			s.EarlierFrom = min(s.EarlierFrom, r.From)
+		}
 		r.From = max(r.From, s.EarlierEnd)
 		last := len(s.Ranges) - 1
 		switch {
@@ -49,6 +53,9 @@ func (s SkippedOffsets) With(more ...OffsetRange) SkippedOffsets {
 	}
 	for len(s.Ranges) > maxSkippedRanges {
 		oldest := s.Ranges[0]
+		if s.Earlier == 0 {
+			s.EarlierFrom = oldest.From
+		}
 		s.Earlier += int64(oldest.To - oldest.From)
 		s.EarlierEnd = oldest.To
 		s.Ranges = s.Ranges[1:]
@@ -65,6 +72,10 @@ func (s SkippedOffsets) Below(end cluster.Offset) SkippedOffsets {
 		}
 	}
 	s.Ranges = kept
+	if end < s.EarlierEnd { // nobody knows how many of the earlier offsets lie below end, so this is the most
+		s.EarlierFrom, s.EarlierEnd = min(s.EarlierFrom, end), end
+		s.Earlier = min(s.Earlier, int64(end-s.EarlierFrom))
+	}
 	return s
 }
 

@@ -26,3 +26,16 @@ func TestSkippedOffsetsAreBounded(t *testing.T) {
 		require.Len(t, s.Ranges, maxSkippedRanges)
 	}
 }
+
+func TestMergedGapsKeepTheirBounds(t *testing.T) {
+	var s SkippedOffsets
+	for i := range cluster.Offset(maxSkippedRanges + 2) {
+		s = s.With(OffsetRange{100 + 10*i, 103 + 10*i})
+	}
+	bounds := func(s SkippedOffsets) []int64 { return []int64{int64(s.EarlierFrom), int64(s.EarlierEnd), s.Earlier} }
+	require.Equal(t, []int64{100, 113, 6}, bounds(s))
+	require.Equal(t, s, s.With())
+	require.Equal(t, []int64{50, 113, 6}, bounds(s.With(OffsetRange{50, 60})))
+	require.Equal(t, []int64{100, 102, 2}, bounds(s.Below(102)))
+	require.Zero(t, s.Below(90).Count())
+}

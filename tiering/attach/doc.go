@@ -5,8 +5,8 @@
 // Owns: when a partition is compared with its source, and why it waits; when a branch gives up inherited records that
 // are gone. May not touch: objects, other than to read them; replicas, which take their offsets from the catalog.
 //
-// The source's snapshot gives new partitions, configs and the schemas topic (growth.go). It also tells which names
-// no client may create automatically (source.go).
+// The source's snapshot gives new partitions, configs, an archive's gaps and the schemas topic (growth.go). It also
+// tells which names no client may create automatically (source.go).
 //
 // These invariants hold across packages:
 //

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 
 	"strandline/internal/cluster"
@@ -22,8 +23,8 @@ type growth struct {
 	failing      bool
 }
 
-// followSnapshot takes over the changes that rewrite no manifest: new partitions, configs and the first schema. Every
-// broker reads the snapshot, and the active one with the lowest id makes the changes.
+// followSnapshot takes over the changes that rewrite no manifest: new partitions, configs, an archive's gaps and the
+// first schema. Every broker reads the snapshot, and the active one with the lowest id makes the changes.
 func (f *Follower) followSnapshot(ctx context.Context) {
 	if img := f.cfg.Metadata.Image(); img.AttachedLocation() == "" || img.IsBranch() {
 		return
@@ -37,6 +38,7 @@ func (f *Follower) followSnapshot(ctx context.Context) {
 		f.addPartitions(ctx, img, s)
 		err = errors.Join(err, f.attachSchemas(ctx, img, s))
 		err = errors.Join(err, f.updateConfigs(ctx, img, s))
+		err = errors.Join(err, f.updateGaps(ctx, img, s))
 	} else {
 		f.setGrowthErrors(nil)
 	}
@@ -118,6 +120,28 @@ func (f *Follower) updateTopicConfigs(ctx context.Context, t *image.Topic, s sou
 	}
 	update := request.AttachedTopic{ID: t.ID, Name: t.Name, Partitions: int32(len(t.Partitions)), Configs: configs}
 	return false, f.submitFollowed(ctx, update)
+}
+
+// updateGaps gives the followed topics the offsets that a mirror in the source never copied.
+func (f *Follower) updateGaps(ctx context.Context, img *image.Image, s source) (err error) {
+	for t := range img.Topics() {
+		saved := s.topics[t.ID]
+		if saved == nil || !isFollowed(t) {
+			continue
+		}
+		changed := map[int32]request.SkippedOffsets{}
+		for n := range int32(len(t.Partitions)) {
+			theirs := saved.Skipped[n].With()
+			if !reflect.DeepEqual(theirs, img.SkippedOffsets(cluster.TopicPartition{Topic: t.ID, Partition: n})) {
+				changed[n] = theirs
+			}
+		}
+		if len(changed) > 0 {
+			update := request.AttachedTopic{ID: t.ID, Name: t.Name, Partitions: int32(len(t.Partitions)), Skipped: changed}
+			err = errors.Join(err, f.submitFollowed(ctx, update))
+		}
+	}
+	return err
 }
 
 func hasConfigs(t *image.Topic, configs map[string]string) bool {
