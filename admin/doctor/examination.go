@@ -61,7 +61,7 @@ func (e *examination) noteMissingFacts() {
 	switch {
 	case e.Status == nil:
 		e.skip(Unchecked{
-			Subject: "certificates, versions, clocks, voters, throttles, access to the store, controllers and stopped brokers",
+			Subject: "certificates, versions, clocks, voters, throttles, access to the store, controllers, mirrors and stopped brokers",
 			Reason:  e.StatusError,
 		})
 	case !e.Status.Quorum:

@@ -6,6 +6,7 @@ import (
 
 	"strandline/admin/output"
 	"strandline/admin/report"
+	"strandline/broker/mirror"
 	"strandline/internal/cluster"
 	"strandline/metadata/access"
 	"strandline/metadata/config"
@@ -30,6 +31,9 @@ type Facts struct {
 	// RefusedClients have lately sent too old a version. RefusedClientsError says why they could not be read.
 	RefusedClients      []report.RefusedClient
 	RefusedClientsError string
+	// Mirrors is the answer to `mirror status`. It is nil without a Status, or else MirrorsError says why it is missing.
+	Mirrors      []mirror.Status
+	MirrorsError string
 }
 
 // Node is a member of the cluster.

@@ -39,6 +39,7 @@ func (f *Facts) withoutTopics(drop func(name string) bool) *Facts {
 	rest.EveryonesACLs = slices.DeleteFunc(slices.Clone(f.EveryonesACLs), func(a access.ACL) bool {
 		return isOfOneTopic(a) && drop(a.Name)
 	})
+	rest.Mirrors = mirrorsWithoutTopics(f.Mirrors, drop)
 	if f.Tier != nil {
 		rest.Tier = new(*f.Tier)
 		rest.Tier.Partitions = slices.DeleteFunc(slices.Clone(f.Tier.Partitions), func(p report.TierPartition) bool {

@@ -26,6 +26,9 @@ func CountMirrorTopics(img *image.Image) (counts []report.MirrorCounts) {
 		if t.MirrorStopped() != "" {
 			c.Stopped++
 		}
+		for _, skipped := range img.SkippedOffsetsOfTopic(t) {
+			c.GapOffsets += skipped.Count()
+		}
 		byName[c.Name] = c
 	}
 	for _, name := range slices.Sorted(maps.Keys(byName)) {

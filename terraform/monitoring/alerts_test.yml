@@ -1010,6 +1010,22 @@ tests:
               remedy: "Continue with `strandline mirror create NAME --source HOST:PORT` and the same name, make the topics writable with `strandline mirror failover NAME --execute`, or delete them."
       - {alertname: StrandlineMirrorDetached, eval_time: 160m, exp_alerts: []}
 
+  # The archive is down for 30 hours, and has a second gap in its first sample afterwards.
+  - interval: 5m
+    input_series:
+      - {series: 'strandline_mirror_gap_offsets{job="strandline", instance="a", mirror="old"}', values: 7+0x311 _x360 107+0x330}
+      - {series: 'strandline_mirror_gap_offsets{job="strandline", instance="a", mirror="other"}', values: 0+0x1002}
+    alert_rule_test:
+      - {alertname: StrandlineMirrorHasNewGap, eval_time: 25h, exp_alerts: []}
+      - alertname: StrandlineMirrorHasNewGap
+        eval_time: 57h
+        exp_alerts:
+          - exp_labels: {severity: warning, job: strandline, mirror: old}
+            exp_annotations:
+              summary: "The source of mirror old has deleted records before they were copied."
+              remedy: "`strandline mirror status` names each gap. Those records cannot be copied any more. Let the source keep records for longer than an outage of the mirror may last. This alert ends after a day."
+      - {alertname: StrandlineMirrorHasNewGap, eval_time: 81h, exp_alerts: []}
+
   - interval: 1m
     input_series:
       - {series: 'strandline_attached_waiting_partitions{job="strandline", instance="a", reason="deleted"}', values: _x60 2+0x59 stale}

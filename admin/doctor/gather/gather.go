@@ -37,6 +37,9 @@ func Facts(ctx context.Context, c *client.Flags) (*doctor.Facts, error) {
 	if facts.Status != nil {
 		readTier(ctx, c, facts)
 	}
+	if len(status.Mirrors) > 0 {
+		readMirrors(ctx, c, facts)
+	}
 	err := c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
 		r := reader{conn: conn, facts: facts, stepTimeout: c.Timeout / steps}
 		return r.read(ctx)
@@ -59,6 +62,14 @@ func readTier(ctx context.Context, c *client.Flags, facts *doctor.Facts) {
 		return
 	}
 	facts.Tier = &tier
+}
+
+func readMirrors(ctx context.Context, c *client.Flags, facts *doctor.Facts) {
+	var all report.Mirrors
+	if err := c.GetStatus(ctx, report.MirrorsPath, &all); err != nil {
+		facts.MirrorsError = reasonOf(err)
+	}
+	facts.Mirrors = all.Mirrors
 }
 
 // reader fills in the facts beside the status.

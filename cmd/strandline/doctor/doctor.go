@@ -26,6 +26,7 @@ records, can one zone stop writes, and can any login do anything?
 
 It exits with 1 if a finding is a failure. --ignore accepts a risk. A lone broker gets only
 warnings if its Kafka listeners are on loopback, and no console or registry is open beyond it.
+A mirror that has stopped, or has been unable to copy for a minute, fails on any cluster.
 
 It needs Describe and DescribeConfigs, on the cluster and on all topics. What a missing right
 or a silent node keeps it from checking is listed as unchecked. That is a

@@ -16,6 +16,7 @@ import (
 
 	"strandline/admin/client"
 	"strandline/admin/cluster"
+	"strandline/admin/doctor"
 	"strandline/admin/report"
 	metadata "strandline/internal/cluster"
 	"strandline/internal/finding"
@@ -55,6 +56,9 @@ type view struct {
 	Leaders       int
 	Holds         report.Holds
 	Attention     page.Table[report.Partition]
+	// MirrorFindings are those of `doctor`. MirrorsErr says why they are unknown.
+	MirrorFindings []doctor.Finding
+	MirrorsErr     error
 }
 
 var unhealthyPartitionListing = page.TableSpec[report.Partition]{
@@ -82,6 +86,11 @@ func serveOverview(w http.ResponseWriter, r *http.Request) {
 		v.Holds = v.HoldsToPrint()
 		v.computeTotals()
 		v.dedupeNodeNotes()
+		if len(v.Mirrors) > 0 {
+			var all report.Mirrors
+			v.MirrorsErr = c.GetStatus(r.Context(), report.MirrorsPath, &all)
+			v.MirrorFindings = doctor.ExamineMirrors(all.Mirrors)
+		}
 	} else if v.Denied = client.IsAuthorizationError(v.Err); v.Denied {
 		_ = c.WithAdmin(r.Context(), v.listBrokers) // the page already shows an error
 	}
