@@ -10,13 +10,13 @@ import (
 )
 
 func (s side) values(topic string) string {
-	return s.run("consume " + topic + " --offset earliest --exit-at-end")
+	return s.run("consume " + topic + " --offset earliest --exit-at-end --accept-gap")
 }
 
 func (s side) awaitValues(topic, want string) {
 	s.t.Helper()
 	kit.Eventually(s.t, kit.ClusterTimeout, "topic "+topic+" has "+want, func() bool {
-		got, _, code := s.Node(1).CLI("", "consume", topic, "--offset", "earliest", "--exit-at-end")
+		got, _, code := s.Node(1).CLI("", "consume", topic, "--offset", "earliest", "--exit-at-end", "--accept-gap")
 		return code == 0 && got == want
 	})
 }
@@ -57,9 +57,11 @@ func TestAnArchiveOutlastsAGapARecoveryAndItsPromotion(t *testing.T) {
 	recovered.run("tier recover --execute")
 	recovered.run("tier resume")
 	require.Contains(t, recovered.run("mirror status"), gap)
+	recovered.refuses("doctor", "mirror-has-stopped")
 	recovered.create(source, "")
 	recovered.run("mirror promote old --execute")
 	require.Equal(t, "old\nnew\n", recovered.values("orders"))
+	recovered.refuses("consume orders --exit-at-end", gap)
 	described := recovered.run("topic describe orders")
 	require.Contains(t, described, gap)
 	require.Regexp(t, `retention.ms +31536000000 `, described)

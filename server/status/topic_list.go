@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"strandline/admin/report"
+	"strandline/broker/mirror"
 	"strandline/internal/cluster"
 	"strandline/metadata/access"
 	"strandline/metadata/image"
@@ -18,6 +19,12 @@ func (r *Reporter) traits(_ context.Context, q Query) (map[string]report.TopicTr
 			continue
 		}
 		traits := report.TopicTraits{ReadOnly: t.ReadOnly(), OwnRetention: t.HasOwnRetention()}
+		if q.topic != nil {
+			traits.Gaps = mirror.GapsOf(q.img.SkippedOffsetsOfTopic(t))
+			if traits.Gaps == nil && traits.OwnRetention { // this tells "none" from the silence of release 0.17
+				traits.Gaps = mirror.Gaps{}
+			}
+		}
 		if q.showsConfigs(t) {
 			settings := r.TopicConfig(t)
 			traits.Compacted, traits.Bucket = settings.CleanupPolicy.Compact(), settings.Bucket

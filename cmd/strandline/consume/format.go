@@ -54,6 +54,9 @@ func (f *consumeFlags) parseFormat() (err error) {
 // printRecord writes one record. A bufio.Writer keeps its first error, so only the
 // last write is checked.
 func (f *consumeFlags) printRecord(out *bufio.Writer, r ops.DisplayRecord) error {
+	if f.share == "" && (f.count > 0 || f.last > 0) {
+		f.gaps.notePrinted(r.Record)
+	}
 	switch {
 	case f.JSON():
 		return json.NewEncoder(out).Encode(ops.NewJSONRecord(r))

@@ -10,7 +10,7 @@ import (
 
 // Incomplete reports whether the scan has passed over records that it could not see.
 func (l listView) Incomplete() bool {
-	return len(l.Problems) > 0 || l.Unreadable > 0 || (l.Held > 0 && l.Text != "")
+	return len(l.Problems) > 0 || l.Unreadable > 0 || ((l.Held > 0 || l.Gaps != "") && l.Text != "")
 }
 
 // NoMatch is the verdict of a search without rows. It says that no record matches only of a range that was read whole,

@@ -1,0 +1,94 @@
+package mirror
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/broker/mirror"
+	"strandline/integration/kit"
+)
+
+// writeOn writes three records on a day of January 2020.
+func (s side) writeOn(day int) {
+	s.t.Helper()
+	line := fmt.Sprintf(`{"timestamp": %d, "value": "day %d"}`+"\n", 1577836800000+int64(day-1)*86400000, day)
+	_, stderr, code := s.Node(1).CLI(strings.Repeat(line, 3), "produce", "orders", "--input", "json")
+	require.Zero(s.t, code, stderr)
+}
+
+// loseDay lets the source delete a day's records while the archive has no mirror, and copies those of the next day.
+func loseDay(source, archive side, day, end int) {
+	archive.run("mirror delete old")
+	source.writeOn(day)
+	source.writeOn(day + 1)
+	source.run(fmt.Sprintf("topic trim orders --before %d --execute", end-3))
+	archive.create(source, "--own-retention")
+	archive.await("the mirror passes the gap", func(m mirror.Status) bool {
+		return int(m.Topics[0].Partitions[0].HighWatermark) == end
+	})
+}
+
+func TestAReadThatMayTouchAGapFails(t *testing.T) {
+	t.Parallel()
+	store := "file://" + t.TempDir()
+	source := start(t, 1)
+	archive := start(t, 3, "remote.store.url="+store, "log.retention.ms=-1", "console.enable=true")
+	source.CreateTopic("orders", 1, 1, "retention.ms=3153600000000")
+	source.writeOn(1)
+	archive.create(source, "--own-retention")
+	archive.awaitValues("orders", strings.Repeat("day 1\n", 3))
+	loseDay(source, archive, 10, 9)
+
+	const gap = "3 to 5 of partition 0"
+	check := func(s side, flags string, records, exit int) {
+		t.Helper()
+		stdout, stderr := s.exits(exit, "consume orders "+flags)
+		require.Equal(t, records, strings.Count(stdout, "\n"), flags)
+		require.Equal(t, exit == 1 || strings.Contains(flags, "accept"), strings.Contains(stderr, gap), flags)
+	}
+	check(archive, "--exit-at-end", 6, 1)
+	check(archive, "--exit-at-end --accept-gap", 6, 0)
+	check(archive, "--until 3", 3, 0)
+	check(archive, "--offset 6 --exit-at-end", 3, 0)
+	check(archive, "--offset 2019-12-01 --until 2020-01-01", 0, 0)
+	check(archive, "--offset 2020-01-12 --until 2020-02-01", 0, 0)
+	check(archive, "--offset 2020-01-09 --until 2020-01-11", 0, 1)
+	check(archive, "--offset 2020-01-09 --until 2020-01-11 --assume-ordered", 0, 1)
+	check(archive, "--exit-at-end --search 10", 0, 1)
+	check(archive, "--count 3", 3, 0)
+	check(archive, "--count 4", 4, 1)
+	check(archive, "--last 3", 3, 0)
+	check(archive, "--last 4", 4, 1)
+	check(archive, "--group g --exit-at-end", 6, 1)
+	check(archive, "--group g --exit-at-end", 0, 0)
+
+	report, _, _ := archive.Node(1).CLI("", "doctor")
+	require.Contains(t, report, gap)
+	require.Equal(t, 3.0, archive.Node(2).Metric("strandline_mirror_gap_offsets", `mirror="old"`))
+	for path, want := range map[string]string{
+		"/":                                  gap,
+		"/console/records?topic=orders&q=10": "The search is incomplete",
+		"/console/records?topic=orders&q=10&offset=6":       "No record from that offset on matches",
+		"/console/records/export?topic=orders&accept-gap=1": "day 11",
+	} {
+		_, page := archive.Node(2).Get(path)
+		require.Contains(t, page, want, path)
+	}
+
+	archive.run("tier flush")
+	attached := start(t, 1, "remote.attach.url="+store, "remote.attach.interval.ms=200")
+	attached.run("tier attach --execute")
+	check(attached, "--exit-at-end", 6, 1)
+	loseDay(source, archive, 20, 15)
+	archive.run("tier flush")
+	kit.Eventually(t, kit.ClusterTimeout, "the attached cluster learns of a new gap", func() bool {
+		_, stderr, code := attached.Node(1).CLI("", "consume", "orders", "--offset", "6", "--exit-at-end")
+		return code == 1 && strings.Contains(stderr, "9 to 11 of partition 0")
+	})
+
+	archive.run("topic trim orders --before 6 --execute")
+	check(archive, "--until 9", 3, 0)
+}
