@@ -17,6 +17,7 @@ const (
 	codeMirrorCannotCopy finding.Code = "mirror-cannot-copy"
 	codeMirrorIncomplete finding.Code = "mirror-is-incomplete"
 	codeMirrorGap        finding.Code = "archive-has-a-gap"
+	codeMirrorUndecided  finding.Code = "mirror-needs-a-decision"
 )
 
 // mirrorPatience is how long a mirror may copy nothing before that is a failure. An election at the source is shorter.
@@ -28,6 +29,7 @@ var mirrorKinds = []Kind{
 	{codeMirrorCannotCopy, Failure, "a mirror has been unable to copy a topic for a minute"},
 	{codeMirrorIncomplete, Warning, "a mirror waits, or lacks offsets, ACLs or schemas"},
 	{codeMirrorGap, Warning, "the source deleted records before they were copied"},
+	{codeMirrorUndecided, Warning, "a mirror keeps a topic that its source now compacts, or has deleted"},
 }
 
 // mirrorFindings are the findings about mirrors, before they have any details.
@@ -52,6 +54,10 @@ var mirrorFindings = map[finding.Code]Finding{
 		Remedy: "They cannot be copied any more. To prevent more gaps, let the source keep records for longer than " +
 			"an outage of the archive may last. This warning ends once retention has passed the gaps.",
 	},
+	codeMirrorUndecided: {
+		Text:   "The source compacts or has deleted these topics. Their records stay here until you decide.",
+		Remedy: "Take one of the choices in the topic's line.",
+	},
 }
 
 // ExamineMirrors applies only the checks of mirrors.
@@ -74,13 +80,14 @@ func (e *examination) checkMirrors() {
 	for _, m := range e.Mirrors {
 		for _, p := range m.Problems {
 			code := codeMirrorIncomplete
-			if mirror.BlocksRecords(p) && m.BlockedSeconds > mirrorPatience.Seconds() {
+			if mirror.NeedsDecision(p) {
+				code = codeMirrorUndecided
+			} else if mirror.BlocksRecords(p) && m.BlockedSeconds > mirrorPatience.Seconds() {
 				code = codeMirrorCannotCopy
 			}
 			e.addMirrorDetail(code, fmt.Sprintf("Mirror %s: %s", m.Name, p.Text), p.Topics...)
 		}
-		// The source has nothing more to copy for a topic that it has deleted.
-		waits := func(t mirror.TopicStatus) bool { return t.State == mirror.TopicWaiting && !t.DeletedAtSource }
+		waits := func(t mirror.TopicStatus) bool { return t.State == mirror.TopicWaiting }
 		isStuck := func(t mirror.TopicStatus) bool { return t.StalledSeconds > mirrorPatience.Seconds() }
 		e.addMirrorTopics(codeMirrorStopped, m, "has stopped copying", func(t mirror.TopicStatus) bool {
 			return t.State == mirror.TopicStopped || t.State == mirror.TopicDetached

@@ -39,16 +39,18 @@ func TestEachFaultOfAMirrorHasItsFinding(t *testing.T) {
 		return mirror.Status{Problems: []finding.Finding{p}, BlockedSeconds: blocked}
 	}
 	unlisted := mirror.Finding(mirror.CodeSourceNotListed, "why")
-	deleted, recreated := inState(mirror.TopicWaiting, 900), inState(mirror.TopicStopped, 0)
-	deleted.Topics[0].DeletedAtSource, recreated.Topics[0].DeletedAtSource = true, true
+	compacted := mirror.TopicFinding(mirror.CodeSourceCompacts, "t", "why")
+	endless := mirror.TopicFinding(mirror.CodeCopyNeverEnds, "t", "why")
 	for name, c := range map[string]struct {
 		mirror mirror.Status
 		want   string
 	}{
 		"caught up":       {inState(mirror.TopicCaughtUp, 1), ""},
 		"under its rate":  {inState(mirror.TopicCopying, 900), ""},
-		"deleted":         {deleted, ""},
-		"created again":   {recreated, "failure mirror-has-stopped [] [t]"},
+		"deleted":         {inState(mirror.TopicDeleted, 900), ""},
+		"kept for ever":   {withProblem(endless, 61), "warning mirror-needs-a-decision [] [t]"},
+		"now compacted":   {withProblem(compacted, 61), "warning mirror-needs-a-decision [] [t]"},
+		"created again":   {inState(mirror.TopicStopped, 0), "failure mirror-has-stopped [] [t]"},
 		"detached":        {inState(mirror.TopicDetached, 0), "failure mirror-has-stopped [] [t]"},
 		"a short wait":    {inState(mirror.TopicWaiting, 59), "warning mirror-is-incomplete [] [t]"},
 		"a long wait":     {inState(mirror.TopicWaiting, 61), "failure mirror-cannot-copy [] [t]"},

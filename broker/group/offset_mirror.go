@@ -14,6 +14,8 @@ const (
 	MirrorMoved                        // the group keeps its offset here, which it has committed or is using
 	// the group has no offset here, but its members or an open transaction use the partition
 	MirrorBlocked
+	// As MirrorMoved, but the copy lies beyond the offset that the group keeps. Release 0.17 takes it for MirrorRefused.
+	MirrorOvertaken
 )
 
 // mirrorRefreshInterval is the age at which an unchanged copy is written again, so that it does not expire.
@@ -35,6 +37,9 @@ func (t MirrorTarget) Copy(now time.Time, cfg OffsetConfig, p CommitPartition) (
 	case !exists && (t.Subscribed || t.Pending):
 		return MirrorBlocked, false
 	case t.Subscribed, t.Pending, exists && !o.Mirrored:
+		if o.Offset < p.Offset {
+			return MirrorOvertaken, false
+		}
 		return MirrorMoved, false
 	case len(p.Metadata) > recordStringBytesMax:
 		return MirrorRefused, false

@@ -15,12 +15,14 @@ func TestACopiedOffsetReplacesOnlyACopy(t *testing.T) {
 		outcome MirrorOutcome
 		write   bool
 	}{
-		"absent":           {MirrorTarget{}, MirrorStored, true},
-		"members":          {MirrorTarget{Subscribed: true}, MirrorBlocked, false},
-		"members, a copy":  {MirrorTarget{Subscribed: true, Stored: &CommittedOffset{Mirrored: true}}, MirrorMoved, false},
-		"open transaction": {MirrorTarget{Pending: true}, MirrorBlocked, false},
-		"pending, a copy":  {MirrorTarget{Pending: true, Stored: &CommittedOffset{Mirrored: true}}, MirrorMoved, false},
-		"local commit":     {MirrorTarget{Stored: &CommittedOffset{Offset: 3}}, MirrorMoved, false},
+		"absent":            {MirrorTarget{}, MirrorStored, true},
+		"members":           {MirrorTarget{Subscribed: true}, MirrorBlocked, false},
+		"members, a copy":   {MirrorTarget{Subscribed: true, Stored: &CommittedOffset{Mirrored: true}}, MirrorOvertaken, false},
+		"open transaction":  {MirrorTarget{Pending: true}, MirrorBlocked, false},
+		"pending, a copy":   {MirrorTarget{Pending: true, Stored: &CommittedOffset{Offset: 5, Mirrored: true}}, MirrorMoved, false},
+		"local commit":      {MirrorTarget{Stored: &CommittedOffset{Offset: 6}}, MirrorMoved, false},
+		"an equal commit":   {MirrorTarget{Stored: &CommittedOffset{Offset: 5}}, MirrorMoved, false},
+		"an earlier commit": {MirrorTarget{Stored: &CommittedOffset{Offset: 4}}, MirrorOvertaken, false},
 		"earlier topic": {
 			MirrorTarget{Stored: &CommittedOffset{Offset: 5, TopicID: cluster.TopicID{2}}}, MirrorStored, true,
 		},

@@ -32,7 +32,8 @@ func TestMirroredOffsets(t *testing.T) {
 		k.restart()
 		copies("g", 4, group.MirrorStored, 4)
 		k.stable("g", "t")
-		copies("g", 5, group.MirrorMoved, 4)
+		copies("g", 4, group.MirrorMoved, 4)
+		copies("g", 5, group.MirrorOvertaken, 4)
 
 		k.w.topic("other", 1)
 		k.stable("elsewhere", "other")
@@ -42,6 +43,7 @@ func TestMirroredOffsets(t *testing.T) {
 
 		require.NoError(t, k.commit("moved", "t", 7, group.JoinResponse{Generation: -1}))
 		copies("moved", 5, group.MirrorMoved, 7)
+		copies("moved", 8, group.MirrorOvertaken, 7)
 		_, err := k.groups.DeleteOffsets(t.Context(), "moved", group.OffsetDeleteRequest{
 			Partitions: []group.PartitionName{{Topic: "t"}},
 		})

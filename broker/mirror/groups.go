@@ -36,6 +36,8 @@ type GroupCopy struct {
 	Stored  map[Partition]GroupOffset // the copies that this cluster is known to hold
 	Moved   map[Partition]bool        // the partitions in which the group's members or commits here take precedence
 	Blocked map[Partition]bool        // the partitions that the group uses here without an offset; they count as behind
+	// Overtaken has those of Moved in which the source's offset lies beyond the one here.
+	Overtaken map[Partition]bool
 }
 
 // Status compares the group's offsets in the chosen topics.
@@ -46,6 +48,9 @@ func (g GroupCopy) Status(chosen func(topic string) bool) GroupStatus {
 			continue
 		}
 		s.Partitions++
+		if g.Overtaken[p] {
+			s.Overtaken++
+		}
 		stored, ok := g.Stored[p]
 		if g.Moved[p] {
 			s.State = GroupMoved

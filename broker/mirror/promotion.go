@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"strandline/internal/cluster"
@@ -24,9 +25,13 @@ const (
 // CodeChecksTimedOut is the only obstacle of an attempt whose checks did not finish. That attempt promotes nothing.
 const CodeChecksTimedOut finding.Code = "checks-have-timed-out"
 
+// CodeGroupOvertaken marks a group that has moved here, but is further at the source. It may catch up, so this is not
+// final.
+const CodeGroupOvertaken finding.Code = "group-is-further-at-source"
+
 // IsFinal reports whether an obstacle stays until an operator removes it.
 func IsFinal(f finding.Finding) bool {
-	return f.Code == CodeTopicStopped || f.Code == CodeNameTaken || f.Code == CodeGroupsHidden
+	return slices.Contains([]finding.Code{CodeTopicStopped, CodeNameTaken, CodeGroupsHidden, CodeSourceCompacts}, f.Code)
 }
 
 // Observation is one look at both clusters, for the topics that are to be promoted.
@@ -59,9 +64,34 @@ func (o Observation) Obstacles() (obstacles []finding.Finding) {
 		if s := g.Status(o.Includes); s.Behind > 0 {
 			obstacles = append(obstacles, Finding("group-is-behind", "group %s: %d of %d offsets are not copied yet%s",
 				textfile.QuoteName(g.Name), s.Behind, s.Partitions, o.whyBehind(g)))
+		} else if s.Overtaken > 0 {
+			obstacles = append(obstacles, o.overtakenObstacle(g))
 		}
 	}
 	return obstacles
+}
+
+// overtakenObstacle names only the overtaken partitions in its remedy. In the others, the offset here is the later one.
+func (o Observation) overtakenObstacle(g GroupCopy) finding.Finding {
+	var flags strings.Builder
+	for _, t := range o.Topics {
+		var partitions []string
+		for i := range t.Leaders {
+			if g.Overtaken[Partition{t.Name, int32(i)}] {
+				partitions = append(partitions, strconv.Itoa(i))
+			}
+		}
+		if len(partitions) > 0 {
+			fmt.Fprintf(&flags, " --topic %s:%s", t.Name, strings.Join(partitions, ","))
+		}
+	}
+	return Finding(
+		CodeGroupOvertaken,
+		"group %s has offsets of its own here, but is further at the source, so it would read records again; to continue from the source's offsets, stop its consumers here, and run `strandline group delete-offsets %s%s`; if it should read those records, let it catch up here, or delete the group at the source",
+		textfile.QuoteName(g.Name),
+		textfile.ShellQuote(g.Name),
+		&flags,
+	)
 }
 
 func (o Observation) whyBehind(g GroupCopy) (why string) {
@@ -154,7 +184,7 @@ func (o Observation) ChangesSince(earlier Observation) (changes []finding.Findin
 	}
 	for _, g := range o.Groups {
 		for p, now := range g.Offsets {
-			if then, ok := before[g.Name][p]; o.Includes(p.Topic) && !g.Moved[p] && (!ok || then.Offset != now.Offset) {
+			if then, ok := before[g.Name][p]; o.Includes(p.Topic) && (!ok || then.Offset != now.Offset) {
 				changes = append(changes, Finding("group-still-commits",
 					"group %s: its offsets still change at the source; stop its consumers", textfile.QuoteName(g.Name)))
 				break

@@ -85,7 +85,7 @@ func TestTheSourceMustStandStill(t *testing.T) {
 	o.Groups[0].Offsets[orders0] = GroupOffset{Offset: 6}
 	require.Equal(t, "group-still-commits", codesOf(o.ChangesSince(before)))
 	o.Groups[0].Moved[orders0], o.Ends[orders0] = true, 12
-	require.Equal(t, "source-is-still-written", codesOf(o.ChangesSince(before)))
+	require.Equal(t, "source-is-still-writtengroup-still-commits", codesOf(o.ChangesSince(before)))
 	require.Contains(t, before.LateRecords(o.Ends)[0].Text, "offsets 9 to 11 of partition 0")
 	require.Equal(t, "source-end-is-unknown", codesOf(before.LateRecords(nil)))
 }
@@ -118,4 +118,20 @@ func TestATopicThatTheSourceLacksIsKeptBeforeItIsDeleted(t *testing.T) {
 	o := exactCopy()
 	clear(o.Source)
 	require.Regexp(t, "grant Read.*mirror failover.*if its records may be lost, delete it here", o.Obstacles()[0].Text)
+}
+
+func TestAMovedGroupThatIsFurtherAtTheSourceIsAnObstacle(t *testing.T) {
+	o := exactCopy()
+	g := &o.Groups[0]
+	g.Name, g.Stored, g.Moved = "the `shop`", nil, map[Partition]bool{orders0: true, {"not-chosen", 0}: true}
+	g.Overtaken = map[Partition]bool{{"not-chosen", 0}: true}
+	require.Empty(t, o.Obstacles())
+
+	g.Overtaken[orders0] = true
+	require.Equal(t, "group-is-further-at-source", codesOf(o.Obstacles()))
+
+	o.Topics[0].Leaders = []cluster.BrokerID{1, 1, 1}
+	g.Overtaken[Partition{"orders", 2}] = true
+	require.Contains(t, o.overtakenObstacle(*g).Text,
+		"`strandline group delete-offsets $'the \\x60shop\\x60' --topic orders:0,2`")
 }

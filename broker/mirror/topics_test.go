@@ -95,3 +95,18 @@ func TestSkippedOffsetsShowWithoutALeader(t *testing.T) {
 	require.EqualValues(t, 900, topic.Status(nil, false).Partitions[0].Skipped)
 	require.EqualValues(t, 950, topic.Status(States{orders0: {Skipped: 950}}, false).Partitions[0].Skipped)
 }
+
+func TestATopicThatTheSourceHasDeletedHasNoLag(t *testing.T) {
+	topic := exactCopy().Topics[0]
+	topic.DeletedAtSource = true
+	states := States{orders0: {Lag: 7, LagSeconds: 900, StalledSeconds: 900, Reason: "no such topic"}}
+	require.Equal(t, TopicStatus{
+		Name:       "orders",
+		State:      TopicDeleted,
+		Reason:     "the source has deleted it before its last 7 offsets were copied",
+		Partitions: []PartitionLag{{Leader: 1}},
+	}, topic.Status(states, false))
+
+	topic.Stopped = "it was created again"
+	require.Equal(t, TopicStopped, topic.Status(states, false).State)
+}

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"math"
 	"strconv"
-	"strings"
 	"time"
 
 	"strandline/broker/mirror"
 	"strandline/internal/cluster"
+	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
 )
@@ -70,6 +70,7 @@ func topicsByMirror(img *image.Image) map[string][]mirror.Topic {
 			m := mirrorTopic(t)
 			m.Skipped = img.SkippedOffsetsOfTopic(t)
 			m.DeletedAtSource = img.IsDeletedAtSource(t.ID)
+			m.NeverExpires = m.DeletedAtSource && img.Limits().NeverExpires(t.Configs)
 			all[t.Mirror()] = append(all[t.Mirror()], m)
 		}
 	}
@@ -90,7 +91,7 @@ func mirrorTopic(t *image.Topic) mirror.Topic {
 		SourceID:        t.MirrorSourceID(),
 		Stopped:         t.MirrorStopped(),
 		SyncedAt:        t.MirrorSyncedAt(),
-		Compacted:       strings.Contains(t.Configs["cleanup.policy"], "compact"),
+		Compacted:       config.IsCompacted(t.Configs),
 		DeleteRetention: deleteRetentionOf(t.Configs),
 		OwnRetention:    t.HasOwnRetention(),
 	}

@@ -33,6 +33,8 @@ type worker struct {
 	// roundTurn admits one goroutine: the worker's own, or a promotion's.
 	roundTurn turn
 	raises    mirror.RetentionRaises // under roundTurn
+	// cleanAt is when a full round last found no problem that only a full round can find. It is under roundTurn.
+	cleanAt time.Time
 	// comparison is the one whose outcome no promotion has taken yet, or nil. It is under roundTurn.
 	comparison *schemaComparison
 	// comparisons passes a new one to the goroutine of the schemas.
@@ -93,15 +95,8 @@ func (c *Coordinator) startWorker(ctx context.Context, m request.Mirror) *worker
 func (w *worker) hasSettingsOf(m request.Mirror) bool { return reflect.DeepEqual(w.settings, m) }
 
 func (w *worker) runRounds(ctx context.Context) {
-	var cleanAt time.Time // when a full round last found no problem that only a full round can find
 	for {
-		_ = w.roundTurn.run(ctx, func() {
-			if r := w.runRound(ctx, time.Since(cleanAt) >= fullRoundInterval); r.needsFullRound {
-				cleanAt = time.Time{}
-			} else if r.full {
-				cleanAt = time.Now()
-			}
-		})
+		_ = w.roundTurn.run(ctx, func() { w.runRound(ctx, time.Since(w.cleanAt) >= fullRoundInterval) })
 		if !chans.Sleep(ctx, minRoundGap) {
 			return
 		}
@@ -123,6 +118,11 @@ func (w *worker) runRound(ctx context.Context, full bool) *round {
 	r.run(limited)
 	if ctx.Err() != nil {
 		return r
+	}
+	if r.needsFullRound { // also after a promotion's round, or the next one would drop the problem from the status
+		w.cleanAt = time.Time{}
+	} else if full {
+		w.cleanAt = time.Now()
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()

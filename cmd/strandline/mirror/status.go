@@ -93,7 +93,10 @@ func printMirrors(out io.Writer, mirrors []mirror.Status, withPartitions bool) e
 
 func summaryText(topics []mirror.TopicStatus) string {
 	sum := ops.Sum(topics)
-	text := fmt.Sprintf("%d of %s caught up", sum.CaughtUp, output.Pluralize(int64(len(topics)), "topic"))
+	text := fmt.Sprintf("%d of %s caught up", sum.CaughtUp, output.Pluralize(int64(len(topics)-sum.Deleted), "topic"))
+	if sum.Deleted > 0 {
+		text += fmt.Sprintf(", %d deleted at the source", sum.Deleted)
+	}
 	if sum.Waiting+sum.Stopped > 0 {
 		text += fmt.Sprintf(", %d waiting, %d stopped", sum.Waiting, sum.Stopped)
 	}

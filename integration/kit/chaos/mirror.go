@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"strandline/admin/report"
 	"strandline/broker/mirror"
 	"strandline/integration/kit/history"
+	"strandline/internal/finding"
 )
 
 const (
@@ -250,6 +252,11 @@ func (m *mirrorRun) end() error {
 	}
 	var p mirror.Promotion
 	err := m.operator.act(node, path+"&execute=true", &p)
+	if slices.ContainsFunc(p.Obstacles, func(f finding.Finding) bool { return f.Code == mirror.CodeGroupOvertaken }) {
+		// The moved group is meant to keep its offset, so the operator leaves it out.
+		others := mirror.Change{Groups: new(strings.Join(transactionGroups, "|"))}
+		err = m.operator.actWith(node, report.AlterMirrorPath+mirrorQuery, others, new(struct{}))
+	}
 	err = errors.Join(fmt.Errorf("%s: done %t, obstacles %v", path, p.Done, slices.Concat(p.Obstacles, p.Failures)), err)
 	m.target.history.Addf(history.Note, "operator: %v", err)
 	return err

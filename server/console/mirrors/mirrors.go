@@ -33,6 +33,7 @@ func Routes(mux *http.ServeMux) { mux.HandleFunc("GET "+page.Mirrors.Path, serve
 
 var statesByUrgency = []mirror.TopicState{
 	mirror.TopicStopped, mirror.TopicWaiting, mirror.TopicDetached, mirror.TopicCopying, mirror.TopicCaughtUp,
+	mirror.TopicDeleted,
 }
 
 var topicListing = page.TableSpec[mirror.TopicStatus]{
