@@ -513,7 +513,7 @@ func writeArchive(c *sampleCluster) {
 func checkArchive(c *sampleCluster) {
 	require.Contains(c.t, c.run("topic", "describe", "archived", "-o", "json"), "mirror.own.retention")
 	c.run("mirror", "failover", "old", "--topic", "archived", "--execute")
-	require.Equal(c.t, "copied\ncopied\n", c.run("consume", "archived", "--exit-at-end"))
+	require.Equal(c.t, "copied\ncopied\n", c.run("consume", "archived", "--exit-at-end", "--accept-gap"))
 	described := c.run("topic", "describe", "archived")
 	require.Contains(c.t, described, "1 to 77 of partition 0")
 	require.Regexp(c.t, `retention.ms +3153600000000 `, described)

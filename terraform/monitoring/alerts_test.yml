@@ -1023,7 +1023,7 @@ tests:
           - exp_labels: {severity: warning, job: strandline, mirror: old}
             exp_annotations:
               summary: "The source of mirror old has deleted records before they were copied."
-              remedy: "`strandline mirror status` names each gap. Those records cannot be copied any more. Let the source keep records for longer than an outage of the mirror may last. This alert ends after a day."
+              remedy: "Run `strandline mirror status` to see each gap. Those records cannot be copied any more. Let the source keep records for longer than an outage of the mirror may last. This alert ends after a day."
       - {alertname: StrandlineMirrorHasNewGap, eval_time: 81h, exp_alerts: []}
 
   - interval: 1m
