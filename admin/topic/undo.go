@@ -94,13 +94,12 @@ func PreviewDelete(ctx context.Context, c *client.Flags, name string) (undo Undo
 }
 
 // PreviewUndo says whether the records that a change of configs discards could be restored. It reports false for a
-// change that discards none, and for one that turns the tier off.
+// change that discards none.
 func (s Settings) PreviewUndo(ctx context.Context, c *client.Flags, name string, change Change) (undo Undo, ok bool) {
-	after, _ := s.layersAfter(change)
-	wasTiered, isTiered := config.EffectiveTopic(s.layers()).Tiered, config.EffectiveTopic(after).Tiered
-	if len(s.shortening(change).Losses) == 0 || (wasTiered && !isTiered) {
+	if len(s.shortening(change).Losses) == 0 {
 		return undo, false
 	}
+	after, _ := s.layersAfter(change)
 	_ = c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error { // the zero Undo says "unknown"
 		undo = undoOfShortening(name, askUndo(ctx, conn, url.Values{"topic": {name}}), after)
 		return nil

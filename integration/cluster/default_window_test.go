@@ -3,6 +3,8 @@ package cluster
 import (
 	"fmt"
 	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -147,5 +149,14 @@ func TestMistakesDuringAnUpgradeCanBeUndone(t *testing.T) {
 	require.Contains(t, c.run("topic trim by-hand-repartition --before end --execute"), "can be undone until")
 	c.awaitErasure("app-sum-repartition", len(mistakes)+1, c.trim)
 
-	c.requireRestorable(append(mistakes, "by-hand-repartition")...)
+	c.upload("tier-off", "local.retention.ms=1")
+	kit.Eventually(t, kit.ClusterTimeout, "the records are only in the store", func() bool {
+		_, err := os.Stat(filepath.Join(c.Node(2).Dir, "logs", "tier-off-0", "00000000000000000000.log"))
+		return err != nil
+	})
+	said := c.run("topic alter tier-off --config remote.storage.enable=false --config remote.log.delete.on.disable=true")
+	require.Contains(t, said, "keeps what this change drops for 1 day")
+	c.awaitErasure("app-max-repartition", len(mistakes)+2, c.trim)
+
+	c.requireRestorable(append(mistakes, "by-hand-repartition", "tier-off")...)
 }

@@ -83,5 +83,5 @@ func TestAShorterRetentionShowsItsUndo(t *testing.T) {
 	require.Contains(t, page, "This can be undone for 1 day, beginning with <code>strandline topic restore orders")
 	require.NotContains(t, page, "cannot be undone")
 	_, page = s.Get(review + "&value.remote.storage.enable=false&value.remote.log.delete.on.disable=true")
-	require.Contains(t, page, "cannot be undone")
+	require.Contains(t, page, "This can be undone for 1 day, beginning with <code>strandline topic restore orders")
 }

@@ -68,7 +68,8 @@
 //     Only a stop, a reassignment or a cancellation insists in the end. The replacement of a failed leader never waits.
 //     A leader also pauses before a follower's stop takes its partition below min ISR.
 //   - N20 A change that lets retention delete more follows the command that opens the topics' default recovery
-//     windows, so no crash or election separates them (recovery_window.go). So does the end of an upgrade from 0.16.
+//     windows, so no crash or election separates them (recovery_window.go). So does the end of an upgrade from 0.16,
+//     and each step that switches a tier off.
 //
 // Errors: *request.Error with one of that package's sentinels; ErrUnfinished.
 package controller
