@@ -7,8 +7,9 @@
 // free inodes. In the last three cases, writes resume once a test write succeeds and an eighth of the disk or
 // 128 MiB is free. Uploaded segments are evicted before that: near the reserve, or below a tenth of the inodes.
 //
-// A log is synced in the background when its oldest unsynced record is about 10 s old, at a limited rate
-// (periodic_sync_age.go). After a kill, that age counts from the next start.
+// Logs are synced in the background at a limited rate, those with the oldest unsynced records first. A few dozen busy
+// logs are synced every second, and hundreds every 10 s (periodic_sync_age.go). After a kill, a record's age counts
+// from the next start.
 //
 // Owns: the registry from partition to replica; when folders are made and removed,
 // and when checkpoints and clean-shutdown files are written.

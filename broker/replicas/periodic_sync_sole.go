@@ -53,8 +53,9 @@ func (s *soleReplicas) take() cluster.TopicPartition {
 }
 
 // syncSoleReplicas starts up to count syncs of sole replicas until the round ends, one at a time. Each starts as soon
-// as its replica asks, but ageSyncSpacing after the last.
+// as its replica asks, but so long after the last that the syncs suffice for the whole round.
 func (a *ageSyncer) syncSoleReplicas(ctx context.Context, count int) {
+	spacing := ageSyncRound / time.Duration(max(count, 1))
 	ctx, cancel := context.WithTimeout(ctx, ageSyncRound)
 	defer cancel()
 	for count > 0 && a.sole.await(ctx) && chans.Sleep(ctx, time.Until(a.nextSoleSync)) {
@@ -69,7 +70,7 @@ func (a *ageSyncer) syncSoleReplicas(ctx context.Context, count int) {
 		log := unsyncedLog{r.p, r.p.UnsyncedSince()}
 		if r.p.FlushSoleReplica() {
 			a.lastSole = log
-			a.nextSoleSync = time.Now().Add(ageSyncSpacing)
+			a.nextSoleSync = time.Now().Add(spacing)
 			count--
 		}
 	}

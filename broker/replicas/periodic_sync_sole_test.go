@@ -62,6 +62,29 @@ func TestSoleReplicasTakeTurnsOnASlowDisk(t *testing.T) {
 	})
 }
 
+func TestASoleReplicaIsSyncedSoonBesideManyReplicatedLogs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const followed, seconds = 200, 12
+		var syncs syncCounter
+		n := syncs.startNode(t, 0)
+		defer n.kill()
+		sole, other := n.ctl.create("t", 1, nil), n.ctl.createFollowed(followed)
+		n.activate()
+		for range seconds {
+			for number := range int32(followed) {
+				n.produceToLeader(other, number)
+			}
+			for range 100 {
+				n.produce(sole, 0, 1)
+				time.Sleep(10 * time.Millisecond)
+				since := n.get(sole, 0).UnsyncedSince()
+				require.True(t, since.IsZero() || time.Since(since) <= 200*time.Millisecond, time.Since(since))
+			}
+		}
+		require.LessOrEqual(t, syncs.started.Load(), int64(seconds*ageSyncsPerRoundMax+ageSyncGroup+1))
+	})
+}
+
 func TestSoleReplicasGetOnlyTheSyncsThatOldRecordsLeave(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const followed, seconds = 450, 30

@@ -224,41 +224,32 @@ func fileDeleteDelay(w way) {
 	require.NotEmpty(w.t, w.files(first, 0, ".deleted"), "what was deleted before keeps its time")
 }
 
-// recovered returns a partition's recovery point.
-func (ru *running) recovered(topic string) int64 {
-	ru.t.Helper()
-	b, err := os.ReadFile(filepath.Join(ru.Dir, "logs", "recovery-point-offset-checkpoint"))
-	if err != nil {
-		return 0 // not written yet
-	}
-	for line := range strings.Lines(string(b)) {
-		var offset int64
-		if _, err := fmt.Sscanf(line, topic+" 0 %d", &offset); err == nil {
-			return offset
-		}
-	}
-	return 0
-}
-
 // flushes needs two replicas, because a sole one is synced after each write anyway.
 func flushes(value string) func(way) {
 	return func(w way) {
 		c := kit.StartCluster(w.t, 1, quick())
 		c.Add(nil).MustStart()
 		w.running = &running{Server: c.Node(1), t: w.t}
-		// Every log is also synced by age, oldest first. The older topic shows that this has not happened yet.
-		c.CreateTopic("older", 1, 2, "flush.messages=1000000", "flush.ms=3600000")
-		c.Write("older", 0, "a", "b", "c")
 		c.CreateTopic("t", 1, 2)
 		if w.kind == ofTopic {
 			w.of = "t"
 		}
 		w.mustAlter(w.kind, w.of, w.key+"="+value)
-		w.eventually("the log is flushed", func() bool {
+		// Without the key, a log is synced once a second. A busy machine may be slower for a while, so the count restarts.
+		began, syncs := time.Now(), 0
+		c.Write("t", 0, "a", "b", "c")
+		w.eventually("the log is synced more often than by age", func() bool {
+			if w.Metric("strandline_oldest_unsynced_record_age_seconds") > 0 {
+				return false
+			}
+			syncs++
+			ahead := float64(syncs) - time.Since(began).Seconds()
+			if ahead < 0 {
+				began, syncs = time.Now(), 0
+			}
 			c.Write("t", 0, "a", "b", "c")
-			return w.recovered("t") > 0
+			return ahead > 3
 		})
-		require.Zero(w.t, w.recovered("older"), "the key has caused the flush")
 	}
 }
 

@@ -70,7 +70,6 @@ var promises = map[string]promise{
 		})
 	}},
 	"retention.ms":   {"", "retention.ms=6000", erased("last-value")},
-	"flush.ms":       {"", "flush.ms=6000", checkpointed(logdir.RecoveryCheckpointName)},
 	"sync-by-age":    {"", "", checkpointed(logdir.RecoveryCheckpointName)},
 	"high-watermark": {"", "", checkpointed("replication-offset-checkpoint")},
 	"remote.copy.max.lag.ms": {tiered, "remote.copy.max.lag.ms=8000", func(c *cluster, topic string) bool {
@@ -171,7 +170,8 @@ func TestTimersFireForUntouchedPartitions(t *testing.T) {
 				c.write(slices.Collect(maps.Keys(promises))...)
 				time.Sleep(rest)
 				for topic, p := range promises {
-					assert.False(t, p.kept(c, topic) && topic != "high-watermark", "%s is early", topic)
+					isPrompt := topic == "high-watermark" || topic == "sync-by-age"
+					assert.False(t, p.kept(c, topic) && !isPrompt, "%s is early", topic)
 				}
 				event(c)
 				time.Sleep(allKept)
