@@ -23,16 +23,22 @@ const restoredText = "the disks were restored"
 
 // snapshotDisks copies the disks of the running nodes. restore kills the nodes and puts the copies back.
 func (s *site) snapshotDisks() (restore func()) {
-	var saved []string
 	for _, node := range s.Nodes {
 		node.Freeze()
 	}
+	restore = s.copyDisks()
+	for _, node := range s.Nodes {
+		node.Signal(syscall.SIGCONT)
+	}
+	return restore
+}
+
+// copyDisks is snapshotDisks for nodes that do not run.
+func (s *site) copyDisks() (restore func()) {
+	var saved []string
 	for i, node := range s.Nodes {
 		saved = append(saved, s.t.TempDir())
 		copyFolder(s.t, node.Dir, saved[i])
-	}
-	for _, node := range s.Nodes {
-		node.Signal(syscall.SIGCONT)
 	}
 	return func() {
 		s.KillAll()

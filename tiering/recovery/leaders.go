@@ -27,7 +27,7 @@ type LogTail struct {
 	WrittenMs int64 `json:"writtenMs"`
 	// Epoch is the leader epoch of the log's last offset below StoreEnd. It is nil if the log has no such offset.
 	Epoch *cluster.LeaderEpoch `json:"epoch,omitempty"`
-	// Checked is restoreddisks.Guard.WritesAreChecked.
+	// Checked is restoreddisks.Guard.WritesAreChecked. Leaders.LogTail sets it only if it holds for the whole ISR.
 	Checked bool `json:"checked,omitempty"`
 }
 
@@ -58,11 +58,30 @@ func (l Leaders) LogTail(ctx context.Context, q TailQuery) (LogTail, error) {
 	if leader == cluster.NoBroker && len(p.LastKnownELR) > 0 {
 		leader = p.LastKnownELR[0]
 	}
-	switch leader {
+	return tailOfLeader(leader, p.ISR, func(id cluster.BrokerID) (LogTail, error) { return l.ask(ctx, id, q) })
+}
+
+// tailOfLeader asks the followers too, because the leader may have copied an earlier leader's unchecked writes.
+func tailOfLeader(
+	leader cluster.BrokerID, isr []cluster.BrokerID, ask func(cluster.BrokerID) (LogTail, error),
+) (LogTail, error) {
+	tail, err := ask(leader)
+	for _, id := range isr {
+		if err == nil && tail.Checked && id != leader {
+			var follower LogTail
+			follower, err = ask(id)
+			tail.Checked = follower.Checked
+		}
+	}
+	return tail, err
+}
+
+func (l Leaders) ask(ctx context.Context, id cluster.BrokerID, q TailQuery) (LogTail, error) {
+	switch id {
 	case cluster.NoBroker:
 		return LogTail{}, errNoLeader
 	case l.Self:
 		return l.OwnTail(q)
 	}
-	return peer.CallBroker[LogTail](ctx, l.Mesh, leader, methodLogTail, q)
+	return peer.CallBroker[LogTail](ctx, l.Mesh, id, methodLogTail, q)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/broker/storage/leaderepoch"
 	"strandline/internal/cluster"
 	"strandline/internal/finding"
 	"strandline/metadata/request"
@@ -40,6 +41,10 @@ func TestAShortfallIsFilledOrNamed(t *testing.T) {
 		}
 		stored := v.partition(tp)
 		stored.Summary.RemoteEnd, stored.End, stored.Ahead, stored.UploadedMs = 300, c.storeEnd, true, uploadedMs
+		stored.Epochs = []leaderepoch.Entry{{Epoch: 3}}
+		if c.log.WrittenMs > uploadedMs {
+			r.log.Epoch = new(cluster.LeaderEpoch(4))
+		}
 		stored.Shortfall = manifest.Shortfall{From: 400, Basis: 1200}
 		s.readDisputedTails(t.Context(), &job{}, v)
 		s.readFillingLogs(t.Context(), v)
