@@ -113,7 +113,7 @@ func TestUnclearLinksAreRefusedUntilTheyAreRemoved(t *testing.T) {
 		"the user's unmounted disk": {twoDirs, "data/metadata>m data/tier>t", "m held data"},
 		"a tier that has gone":      {"log.dirs=b", "b/metadata/raft" + links, "a/tier held data"},
 		"a lost tier":               {twoDirs, "a/metadata/raft" + links, "a/tier held data"},
-		"a copied disk":             {"log.dirs=b", "a/meta.properties" + inA + inB + links, "but log.dirs has b/metadata"},
+		"the user's link":           {"log.dirs=b", inA + inB + links, "but log.dirs has b/metadata"},
 		"a copied tier":             {"log.dirs=b", inA + inB + " data/tier>a/tier", "but log.dirs has b/tier"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -188,7 +188,7 @@ func TestOnlyNewDirectoriesAreRefusedIfTheMetadataCouldFillThem(t *testing.T) {
 			t.Run(name+"/"+remedy, func(t *testing.T) {
 				makeFormerNode(t, c.format, c.files)
 				parsed := parse(t, c.keys)
-				require.Empty(t, EarlierHome(parsed))
+				require.Empty(t, EarlierNodeWarning(parsed))
 				_, err := Link(parsed)
 				require.ErrorContains(t, err, "no longer in log.dirs")
 				_, rest, _ := strings.Cut(err.Error(), remedy)
@@ -208,7 +208,7 @@ func TestOnlyNewDirectoriesBeginANewNodeAfterALoneBrokerWithoutATier(t *testing.
 	for _, keys := range []string{"log.dirs=b", "log.dirs=b remote.store.url=mem:"} {
 		makeFormerNode(t, metaprops.SingleNodeFormat, "")
 		parsed := parse(t, keys)
-		require.Equal(t, absolute("a"), EarlierHome(parsed))
+		require.Contains(t, EarlierNodeWarning(parsed), "the earlier one's data stays in "+absolute("a"))
 		running, err := disk.OS().Lock("a/metadata/.lock")
 		require.NoError(t, err)
 		_, err = Link(parsed)
@@ -222,9 +222,53 @@ func TestOnlyNewDirectoriesBeginANewNodeAfterALoneBrokerWithoutATier(t *testing.
 			require.Equal(t, "b/metadata", b.MetadataLogDir)
 			require.True(t, sameFolder("b/metadata", metadataLink))
 			require.False(t, sameFolder("a/tier", tierLink))
-			require.Empty(t, EarlierHome(parsed))
+			require.Empty(t, EarlierNodeWarning(parsed))
 		}
 		require.FileExists(t, "a/metadata/raft")
+	}
+}
+
+func TestANewNodeWarnsOfAMissingDiskUnderAnotherPath(t *testing.T) {
+	makeFiles(t, "b/"+links)
+	parsed := parse(t, "log.dirs=b")
+	require.Contains(t, EarlierNodeWarning(parsed), "was in "+absolute("a")+", and is missing")
+	_, err := Link(parsed)
+	require.NoError(t, err)
+	require.NoDirExists(t, "a")
+
+	// The remedy: the mounted disk hides what the new node has made.
+	require.NoError(t, os.Rename("b", "hidden"))
+	require.NoError(t, os.MkdirAll("b/metadata/raft", 0o700))
+	require.NoError(t, os.MkdirAll("b/tier/owner", 0o700))
+	require.Empty(t, EarlierNodeWarning(parsed))
+	_, err = Link(parsed)
+	require.NoError(t, err)
+	require.DirExists(t, filepath.Join(metadataLink, "raft"))
+	require.DirExists(t, filepath.Join(tierLink, "owner"))
+}
+
+func TestACorrectedTypoFindsTheEarlierNodeAgain(t *testing.T) {
+	for _, corrected := range []string{"log.dirs=a", "log.dirs=added,a"} {
+		makeFormerNode(t, metaprops.SingleNodeFormat, "")
+		_, err := Link(parse(t, "log.dirs=typo"))
+		require.NoError(t, err)
+		require.NoError(t, os.WriteFile("typo/meta.properties", nil, 0o600))
+		running, err := disk.OS().Lock("typo/metadata/.lock")
+		require.NoError(t, err)
+		parsed := parse(t, corrected)
+		_, err = Link(parsed)
+		require.ErrorContains(t, err, "another node runs")
+		require.True(t, sameFolder("typo/tier", tierLink))
+		require.NoError(t, running.Close())
+
+		require.Contains(t, EarlierNodeWarning(parsed), "the last start's data stays in "+absolute("typo"))
+		b, err := Link(parsed)
+		require.NoError(t, err)
+		require.Equal(t, "a/metadata", b.MetadataLogDir)
+		require.True(t, sameFolder("a/metadata", metadataLink))
+		require.True(t, sameFolder("a/tier", tierLink))
+		require.DirExists(t, "typo/metadata")
+		require.Empty(t, EarlierNodeWarning(parsed))
 	}
 }
 
