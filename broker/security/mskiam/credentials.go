@@ -12,6 +12,7 @@ import (
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	awsconfig "github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/credentials"
+	"github.com/aws/aws-sdk-go-v2/credentials/ec2rolecreds"
 	"github.com/aws/aws-sdk-go-v2/credentials/processcreds"
 	"github.com/aws/aws-sdk-go-v2/credentials/stscreds"
 	"github.com/aws/aws-sdk-go-v2/service/sts"
@@ -37,13 +38,20 @@ const (
 type fetchError struct{ error }
 
 // cachedCredentials returns a source of credentials that does nothing before its first use.
-func (o options) cachedCredentials() *aws.CredentialsCache {
+//
+// An instance's keys stay in use while fetch fails. The SDK reports them as valid for an hour at most, although they
+// last longer.
+func (o options) cachedCredentials(fetch func(context.Context) (aws.Credentials, error)) *aws.CredentialsCache {
+	var last aws.Credentials // the cache calls its provider once at a time
 	provider := aws.CredentialsProviderFunc(func(ctx context.Context) (aws.Credentials, error) {
-		found, err := o.fetch(ctx)
-		if err != nil {
+		found, err := fetch(ctx)
+		if err == nil {
+			last = found
+		} else if last.Source != ec2rolecreds.ProviderName {
 			return found, fetchError{o.explain(err)}
 		}
-		if !found.CanExpire {
+		found = last
+		if err != nil || !found.CanExpire {
 			found.CanExpire = true
 			found.Expires = time.Now().Add(rereadEvery + renewBefore)
 		}

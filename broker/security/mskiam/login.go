@@ -42,7 +42,7 @@ func New(m jaas.Module, allowed *config.MirrorIAM) (*Login, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Login{credentials: o.cachedCredentials(), allowed: allowed}, nil
+	return &Login{credentials: o.cachedCredentials(o.fetch), allowed: allowed}, nil
 }
 
 // Name returns Mechanism.
