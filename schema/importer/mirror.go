@@ -75,7 +75,7 @@ func (m *Mirror) Check(ctx context.Context, url string, properties map[string]st
 }
 
 // Copy runs one round, and returns a sentence for each change that this registry refused.
-// With verify, it also checks that what earlier rounds copied is still here.
+// With verify, it trusts nothing that earlier rounds have read or written.
 // It calls progress for each subject and version that it reads or writes, from several goroutines.
 // A round ends without a deadline too: each request has a timeout, and the source's size a limit.
 func (m *Mirror) Copy(
@@ -93,12 +93,12 @@ func (m *Mirror) Copy(
 	}
 	defer func() { s.usedAt = time.Now() }() // a round can outlast sessionExpiry
 	s.reader.Progress, s.writer.Progress = progress, progress
+	if verify {
+		s.reader.known, s.writer.versions = nil, nil
+	}
 	contents, err := s.reader.Read(ctx, s.source)
 	if err != nil {
 		return nil, explainSourceError(err)
-	}
-	if verify {
-		s.writer.versions = nil
 	}
 	result, err := s.writer.Write(ctx, contents)
 	if err != nil {
@@ -118,7 +118,7 @@ func (m *Mirror) session(url string, properties map[string]string) (_ *session, 
 		s = &session{
 			properties: properties,
 			reader:     Reader{MaxBytes: maxSchemaBytes},
-			writer:     Writer{Notef: func(string, ...any) {}},
+			writer:     Writer{Notef: func(string, ...any) {}, Renumber: true},
 		}
 		if s.source, err = openSource(mirrorClient, url, properties); err != nil {
 			return nil, err

@@ -104,6 +104,16 @@ func (m *memory) serve(fails func(path string) bool) string {
 	})
 }
 
+// serveAfter is serve with a function that runs before each request is answered.
+func (m *memory) serveAfter(before func(path string)) string {
+	return listen(m.t, func(w http.ResponseWriter, r *http.Request) {
+		before(r.URL.Path)
+		answer := m.api.Serve(r.Context(), authorizer.Rights{}, rest.Request{Method: r.Method, Target: r.RequestURI})
+		w.WriteHeader(answer.Status)
+		_, _ = w.Write(answer.Body)
+	})
+}
+
 func listen(t *testing.T, handler http.HandlerFunc) string {
 	server := httptest.NewServer(handler)
 	t.Cleanup(server.Close)
@@ -139,7 +149,7 @@ func TestRoundsFollowTheSource(t *testing.T) {
 	before := target.changes
 	require.Empty(t, round(false))
 	require.Equal(t, before, target.changes, "an idle round asks for no change")
-	require.EqualValues(t, 4+2, versionsRead.Load(), "it reads only the latest versions")
+	require.EqualValues(t, 4+4, versionsRead.Load(), "it reads a small registry again")
 
 	source.register("a", "float")
 	source.do("DELETE", "/subjects/a/versions/2", "")
@@ -153,11 +163,10 @@ func TestRoundsFollowTheSource(t *testing.T) {
 
 	source.purge("b")
 	source.register("b", "double")
-	for range 2 {
-		require.Contains(t, round(false), "version 1 of b, with id 6, is not imported")
-	}
-	target.purge("b")
 	require.Empty(t, round(false))
+	require.JSONEq(t, "[1,2]", target.do("GET", "/subjects/b/versions", ""))
+	target.purge("b")
+	require.Empty(t, round(true))
 	require.Equal(t, source.dump(), target.dump())
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 	"golang.org/x/sync/errgroup"
 
+	"strandline/schema/format"
 	"strandline/schema/serde"
 )
 
@@ -21,12 +22,15 @@ const (
 	parallelReads = 16
 	// entryBytes is what a subject or a version counts towards MaxBytes, besides its text.
 	entryBytes = 1 << 10
+	// rereadsPerRead is about how many of the known versions each Read confirms, besides the latest of each subject.
+	rereadsPerRead = 500
 )
 
 type sourceVersion struct {
 	sr.SubjectSchema
-	deleted bool
-	bytes   int
+	referenceIDs []int // the id of each of References; 0 if the source does not tell it
+	deleted      bool
+	bytes        int
 }
 
 // settings is the global or per-subject configuration that a schema registry returns from /config.
@@ -37,7 +41,7 @@ type settings struct {
 
 // Contents is all that an import copies.
 type Contents struct {
-	versions []sourceVersion     // sorted so that referenced versions come first
+	versions []sourceVersion     // sorted so that referenced versions and a subject's earlier ones come first
 	settings map[string]settings // by subject; "" holds the global settings
 }
 
@@ -77,6 +81,8 @@ type Reader struct {
 
 	known map[string]map[int]sourceVersion // by subject and version number
 	bytes atomic.Int64                     // the size of the versions in the current Read
+	// A known version is read again once in turns Reads. reads counts them.
+	reads, turns int
 }
 
 // Read returns all versions and settings of the registry.
@@ -91,13 +97,16 @@ func (r *Reader) Read(ctx context.Context, source *sr.Client) (Contents, error) 
 		return c, err
 	}
 	subjects = slices.Compact(slices.Sorted(slices.Values(append(subjects, ""))))
-	known := map[string]map[int]sourceVersion{}
+	known, count := map[string]map[int]sourceVersion{}, 0
 	for _, subject := range subjects {
 		if known[subject] = r.known[subject]; known[subject] == nil {
 			known[subject] = map[int]sourceVersion{}
 		}
+		count += len(known[subject])
 	}
 	r.known = known
+	r.reads++
+	r.turns = 1 + count/rereadsPerRead
 	configs := make([]settings, len(subjects))
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(parallelReads)
@@ -131,9 +140,13 @@ func (r *Reader) Read(ctx context.Context, source *sr.Client) (Contents, error) 
 
 // readVersions brings a subject's known versions up to date. Version numbers are used again after a
 // permanent deletion, so it reads from the latest version down to one that it knows with the same id.
+// A schema may get its old id and number back while earlier ones differ, so it reads those again in turns.
+//
+// What the source deletes during the read is left out. Otherwise a registry in which subjects come and go would
+// never be copied.
 func (r *Reader) readVersions(ctx context.Context, source *sr.Client, subject string) error {
 	all, live, err := VersionNumbers(ctx, source, subject, true)
-	if err != nil {
+	if err != nil && !serde.NotFound(err) {
 		return err
 	}
 	slices.Sort(live)
@@ -144,20 +157,19 @@ func (r *Reader) readVersions(ctx context.Context, source *sr.Client, subject st
 	})
 	for _, number := range slices.Backward(all) {
 		v, have := known[number]
-		if !have || !confirmed {
-			found, err := source.SchemaByVersion(sr.WithParams(ctx, sr.ShowDeleted), subject, number)
+		if hasTurn := (v.ID+r.reads)%r.turns == 0; !have || !confirmed || hasTurn {
+			found, err := r.readVersion(ctx, source, subject, number)
+			if serde.NotFound(err) {
+				delete(known, number)
+				continue
+			}
 			if err != nil {
 				return err
-			}
-			if number < 1 || found.Version != number || found.ID < 1 || max(number, found.ID) > math.MaxInt32 {
-				return fmt.Errorf("the registry gives no valid id for version %d of %.200q", number, subject)
 			}
 			if have && v.ID != found.ID {
 				maps.DeleteFunc(known, func(older int, _ sourceVersion) bool { return older < number })
 			}
-			r.advance()
-			encoded, _ := json.Marshal(found) // it was decoded from JSON
-			v, confirmed = sourceVersion{SubjectSchema: found, bytes: len(encoded)}, confirmed || have
+			v, confirmed = found, confirmed || have
 		}
 		if err := r.charge(entryBytes + v.bytes); err != nil {
 			return err
@@ -167,6 +179,36 @@ func (r *Reader) readVersions(ctx context.Context, source *sr.Client, subject st
 		known[number] = v
 	}
 	return nil
+}
+
+// readVersion reads one version. For a new one, it also asks what its references mean at this moment, because the
+// known versions of their subjects may be older.
+func (r *Reader) readVersion(
+	ctx context.Context, source *sr.Client, subject string, number int,
+) (v sourceVersion, err error) {
+	ctx = sr.WithParams(ctx, sr.ShowDeleted)
+	if v.SubjectSchema, err = source.SchemaByVersion(ctx, subject, number); err != nil {
+		return v, err
+	}
+	if number < 1 || v.Version != number || v.ID < 1 || max(number, v.ID) > math.MaxInt32 {
+		return v, fmt.Errorf("the registry gives no valid id for version %d of %.200q", number, subject)
+	}
+	r.advance()
+	encoded, _ := json.Marshal(v.SubjectSchema) // it was decoded from JSON
+	v.bytes = len(encoded)
+	if old := r.known[subject][number]; old.ID == v.ID && slices.Equal(old.References, v.References) {
+		v.referenceIDs = old.referenceIDs
+		return v, nil
+	}
+	v.referenceIDs = make([]int, len(v.References))
+	for i, ref := range v.References[:min(len(v.References), format.MaxImports)] { // the target refuses more
+		referenced, err := source.SchemaByVersion(ctx, ref.Subject, ref.Version)
+		if err != nil && !isChangeRejected(err) && !hasHTTPStatus(err, http.StatusForbidden) {
+			return v, err
+		}
+		v.referenceIDs[i] = referenced.ID
+	}
+	return v, nil
 }
 
 func (r *Reader) advance() {
@@ -183,16 +225,21 @@ func (r *Reader) charge(bytes int) error {
 	return nil
 }
 
+// sortReferencesFirst takes versions in the order of subject and number. Each subject's versions keep that order.
 func sortReferencesFirst(versions []sourceVersion) (ordered []sourceVersion) {
-	waiting := map[sr.SubjectVersion]sourceVersion{}
-	for _, v := range versions {
-		waiting[sr.SubjectVersion{Subject: v.Subject, Version: v.Version}] = v
+	waiting := map[sr.SubjectVersion]int{} // the index in versions
+	for i, v := range versions {
+		waiting[sr.SubjectVersion{Subject: v.Subject, Version: v.Version}] = i
 	}
 	var visit func(subject string, number int)
 	visit = func(subject string, number int) {
 		key := sr.SubjectVersion{Subject: subject, Version: number}
-		if v, ok := waiting[key]; ok {
+		if i, ok := waiting[key]; ok {
 			delete(waiting, key)
+			v := versions[i]
+			if i > 0 && versions[i-1].Subject == subject {
+				visit(subject, versions[i-1].Version)
+			}
 			for _, r := range v.References {
 				visit(r.Subject, r.Version)
 			}
