@@ -41,7 +41,8 @@ var tierRemedies = map[finding.Code]string{
 	codeTieringPaused:               retriedRemedy,
 	codePartitionFails:              retriedRemedy,
 	codeTransactionHolds: "`strandline txn list` names the producer: make it commit or abort. " +
-		"If `strandline txn find-hanging` lists the transaction, only `strandline txn abort` ends it.",
+		"If `strandline txn find-hanging` lists the transaction, only `strandline txn abort` ends it. " +
+		"In a mirror topic, only the source can end it, so begin with `strandline txn find-hanging -b SOURCE`.",
 	codeCompactionFails: retriedRemedy,
 	codeErasureOverdue: "End what compaction waits for. " +
 		"If it only runs too slowly, raise log.cleaner.threads or log.cleaner.io.max.bytes.per.second.",

@@ -48,9 +48,12 @@ func (t *OpenTransaction) String() string {
 	if t.AgeMs.OK {
 		facts = append(facts, AgeText(t.AgeMs.N)+" old")
 	}
-	return fmt.Sprintf(
-		"an open transaction (%s) holds back %s from read_committed consumers; see `%s` and `strandline txn find-hanging`",
-		strings.Join(facts, ", "), output.Pluralize(t.HeldRecords, "record"), list)
+	remedy := fmt.Sprintf("see `%s` and `strandline txn find-hanging`", list)
+	if t.ProducerID.OK && output.IsMirroredProducer(t.ProducerID.N) {
+		remedy = output.OpenAtSource
+	}
+	return fmt.Sprintf("an open transaction (%s) holds back %s from read_committed consumers; %s",
+		strings.Join(facts, ", "), output.Pluralize(t.HeldRecords, "record"), remedy)
 }
 
 // StallLines names the first partitions in which the group stands at an open transaction.

@@ -5,6 +5,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"strandline/admin/report"
+	"strandline/broker/storage/producerstate"
 )
 
 func TestNamesStayOnTheirLine(t *testing.T) {
@@ -24,6 +27,13 @@ func TestNamesStayOnTheirLine(t *testing.T) {
 }
 
 // A command that a message gives names the group that it is about.
+func TestAMirroredTransactionSendsTheUserToTheSource(t *testing.T) {
+	require.Contains(t, OpenTransactionText(&report.OpenTransaction{ProducerID: 7}), "txn list --producer-id 7")
+	text := OpenTransactionText(&report.OpenTransaction{ProducerID: 7 | producerstate.MirroredBit})
+	require.Contains(t, text, OpenAtSource)
+	require.NotContains(t, text, "txn list")
+}
+
 func TestShellWords(t *testing.T) {
 	require.Equal(t, "billing-2.x", ShellQuote("billing-2.x"))
 	shell, err := exec.LookPath("bash")

@@ -19,7 +19,7 @@ var (
 		Code:   hold.TransactionOpen,
 		Pauses: []hold.Work{hold.Uploads},
 		Reason: "a partition has an open transaction in a sealed segment",
-		Remedy: "they go on when it ends; see `strandline txn list` and `strandline txn find-hanging`",
+		Remedy: "they go on when it ends; see `strandline txn list` and `strandline txn find-hanging`, or for a mirror topic the source's `strandline txn find-hanging -b SOURCE`",
 	}
 )
 

@@ -179,9 +179,12 @@ func (f *Flusher) advancePartitionFlush(it *Item) error {
 	}
 	it.Done, it.Held = !held, held
 	if held {
-		it.Why = fmt.Sprintf(
-			"an open transaction at offset %d holds back the records from offset %d on; see `strandline txn list`",
-			s.OldestTxn.First, uploadedEndOffset(&s))
+		command := "`strandline txn list`"
+		if s.OldestTxn.Mirrored() {
+			command = "the source's `strandline txn find-hanging -b SOURCE`"
+		}
+		it.Why = fmt.Sprintf("an open transaction at offset %d holds back the records from offset %d on; see %s",
+			s.OldestTxn.First, uploadedEndOffset(&s), command)
 	}
 	return nil
 }

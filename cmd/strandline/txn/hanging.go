@@ -48,21 +48,36 @@ func (f *txnHangingFlags) run(ctx context.Context) error {
 	if err := usage.CheckPartition(f.Partition); err != nil {
 		return err
 	}
-	var rows []ops.HangingTxn
+	var open []ops.OpenTxn
 	err := ops.WithCoordinatorRetries(ctx, f.Flags, func(ctx context.Context, conn *client.Connection) (err error) {
-		rows, err = f.Hanging(ctx, conn)
+		open, err = f.OpenTxns(ctx, conn)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	rows = slices.DeleteFunc(rows, func(r ops.HangingTxn) bool {
-		return f.olderThan != 0 && time.Since(time.UnixMilli(r.LastTimestamp)) <= f.olderThan
+	open = slices.DeleteFunc(open, func(t ops.OpenTxn) bool {
+		return f.olderThan != 0 && time.Since(time.UnixMilli(t.LastTimestamp)) <= f.olderThan
 	})
+	if i := slices.IndexFunc(open, ops.OpenTxn.Mirrored); i >= 0 {
+		f.Notef("note: the transactions of mirror topics are not checked; %s", mirroredText(open[i]))
+	}
+	rows := ops.HangingAmong(open)
 	if err := f.print(rows); err != nil || !f.check || len(rows) == 0 {
 		return err
 	}
 	return fmt.Errorf("found %s", output.Pluralize(int64(len(rows)), "hanging transaction"))
+}
+
+// mirroredText says how a transaction that a mirror has copied can end.
+func mirroredText(t ops.OpenTxn) string {
+	return fmt.Sprintf(
+		"a mirror has copied the transaction at offset %d of topic %s partition %d; %s; if the source has lost it, `strandline mirror failover --topic` aborts it, and ends the copying of its topic",
+		t.CurrentTxnStartOffset,
+		t.Topic,
+		t.Partition,
+		output.OpenAtSource,
+	)
 }
 
 func (f *txnHangingFlags) print(rows []ops.HangingTxn) error {
