@@ -29,6 +29,8 @@ type Request struct {
 	Replication int16
 	Configs     map[string]string
 	AcceptLoss  bool
+	// AsOfNow says that a copy of the present records is wanted, so the plan need not bring back a deleted one.
+	AsOfNow bool
 	// WriteTimeout bounds the write of one batch, with its retries.
 	WriteTimeout time.Duration
 }
@@ -141,6 +143,8 @@ func newPlan(r Request, t *recovery.PastTopic, now present, ownStore bool) *Plan
 	case t.Compacted() && r.UploadedOnly:
 		p.warn("the topic is compacted: a key's last good value is missing if it was uploaded after this time")
 	case t.Compacted() || deleted > 0 || rewritten || !ownStore:
+	case r.AsOfNow:
+		p.warn("as of now, this is only a copy of the records that the topic still has")
 	case startMoved:
 		p.missesDeletion = true
 	case p.Bytes > 0:

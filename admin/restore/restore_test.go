@@ -33,6 +33,15 @@ func TestAPlanSortsDeletedOffsetsAndRefusesLosses(t *testing.T) {
 	require.NoError(t, p.Refusal())
 }
 
+func TestOnlyARestoreAsOfNowMayBeAMereCopyOfATrimmedTopic(t *testing.T) {
+	topic := &recovery.PastTopic{Partitions: []history.PastPartition{{Start: 20, LogStart: 20}}}
+	for _, asOfNow := range []bool{false, true} {
+		p := newPlan(Request{AsOfNow: asOfNow}, topic, present{}, true)
+		p.Bytes = 1
+		require.Equal(t, asOfNow, p.Refusal() == nil)
+	}
+}
+
 func TestEachUnfitSettingGetsItsCorrection(t *testing.T) {
 	now := time.UnixMilli(1_800_000_000_000)
 	p := &Plan{

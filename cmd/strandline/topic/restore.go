@@ -27,7 +27,8 @@ NAME may be a topic id, or a topic that was deleted since.
 
 Without --as-of, the command lists when the log start moved. Without --execute, it
 shows which offsets return and which cannot. Times are written as 2026-12-30T09:00Z,
-with a zone, as a date, which means 00:00 UTC, or as @unix-ms.
+with a zone, as a date, which means 00:00 UTC, or as @unix-ms. --as-of now copies
+all that the topic has uploaded.
 
 All that was uploaded by --as-of returns, whatever its timestamps. Later uploads follow,
 as they were before any compaction, up to each partition's first record with a later
@@ -119,6 +120,7 @@ func (f *restoreFlags) parseTimes(given func(flag string) bool) (err error) {
 	if r.AsOfMs, err = recovery.ParseAsOf(f.asOf); err != nil {
 		return usage.Errorf("--as-of %s: %w", output.ShellQuote(f.asOf), err)
 	}
+	r.AsOfNow = quantity.IsNow(f.asOf)
 	switch {
 	case r.AsOfMs > time.Now().UnixMilli():
 		return usage.Errorf("--as-of %s is in the future; check its zone, or leave it out to list the times", f.asOf)
