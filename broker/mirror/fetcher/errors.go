@@ -14,9 +14,14 @@ import (
 
 var (
 	// errRejoin is no failure: the partition joins again at once.
-	errRejoin        = errors.New("the partition must be compared with the source again")
-	errOmitted       = errors.New("the source's response lacks the partition")
-	errNoRecords     = errors.New("the source does not return the requested records yet")
+	errRejoin    = errors.New("the partition must be compared with the source again")
+	errOmitted   = errors.New("the source's response lacks the partition")
+	errNoRecords = errors.New(
+		"the source does not return the requested records yet; if they are in its tier and that is slow, raise remote.fetch.max.wait.ms there",
+	)
+	errThrottled = errors.New(
+		"a quota at the source refuses every fetch; raise consumer_byte_rate or request_percentage for the mirror there",
+	)
 	errConfigsDenied = errors.New("the source denies access; give the mirror's user DescribeConfigs on the topic")
 )
 
@@ -38,12 +43,23 @@ func (e stopError) Error() string { return string(e) }
 const (
 	remedyCopyAgain      = "keep the topic with `strandline mirror failover --topic`, or delete the topic here to copy it again"
 	remedyRaiseRetention = "raise delete.retention.ms at the source, then " + remedyCopyAgain
-	// warningOwnRetention follows every remedy, since each may end in a deletion.
-	warningOwnRetention = "; only this cluster has the topic's older records, so copy them with `strandline topic restore` if you delete it"
 	// Keeping the topic is no remedy here: it would lack all records after the transaction.
 	remedyPauseCompaction = "pause compaction at the source until the copy has caught up, with a min.compaction.lag.ms above the age of the " +
 		"topic's oldest record; then delete the topic here to copy it again"
 )
+
+// adviceToSave follows every remedy for a topic with its own retention, since each may end in a deletion. A restore
+// reads only what is uploaded.
+func adviceToSave(topic string, tiered bool) string {
+	const why = "; only this cluster has the topic's older records, so before you delete it, "
+	if !tiered {
+		return fmt.Sprintf(why+"run `strandline consume %s --offset earliest --exit-at-end -o json > saved.jsonl`", topic)
+	}
+	return fmt.Sprintf(
+		why+"run `strandline tier flush %[1]s` and then `strandline topic restore %[1]s --as-of now --to %[1]s-saved --execute`",
+		topic,
+	)
+}
 
 func stopf(remedy, format string, args ...any) error {
 	return stopError(fmt.Sprintf(format, args...) + "; " + remedy)

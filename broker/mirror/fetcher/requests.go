@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/mirror"
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 )
 
@@ -17,6 +18,7 @@ const (
 	firstFetchWithTopicIDs = 13
 	earliestTimestamp      = -2 // asks ListOffsets for the log start offset
 	latestTimestamp        = -1 // asks it for the high watermark
+	earliestLocalTimestamp = -4 // asks it for the first offset on the leader's disk
 	oneBatch               = 1  // as a size limit: a first batch is returned whatever its size
 )
 
@@ -29,7 +31,7 @@ func (fetchByName) MaxVersion() int16 { return firstFetchWithTopicIDs - 1 }
 // offset can lie before the marker of a committed transaction, which a failover would then abort.
 func newFetchRequest(wait time.Duration, minBytes, maxBytes int32) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
-	req.ReplicaID, req.SessionEpoch = -1, -1
+	req.ReplicaID, req.SessionEpoch = -1, noSession
 	req.MaxWaitMillis = int32(wait.Milliseconds())
 	req.MinBytes = minBytes
 	req.MaxBytes = maxBytes
@@ -65,6 +67,41 @@ func (l *fetchLoop) request(req kmsg.Request) (kmsg.Response, error) {
 	return resp, err
 }
 
+// throttle is a series of fetches that the source has refused under a quota. Its zero value has none.
+type throttle struct{ since time.Time }
+
+// wait follows each refusal, and returns errThrottled once they have gone on for too long. The connection itself waits
+// for as long as the source has asked. That may be a millisecond, although the quota takes seconds to return.
+func (t *throttle) wait(ctx context.Context) error {
+	if t.since.IsZero() {
+		t.since = time.Now()
+	}
+	if time.Since(t.since) > maxThrottled {
+		return errThrottled
+	}
+	chans.Sleep(ctx, minRetryPause)
+	return nil
+}
+
+// fetchWithinQuota repeats a fetch without a session while a quota refuses it. A loop with a backlog keeps the quota
+// used up, so refusals are the rule then.
+func (l *fetchLoop) fetchWithinQuota(req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
+	var refusals throttle
+	for {
+		raw, err := l.request(req)
+		if err != nil {
+			return nil, err
+		}
+		resp := raw.(*kmsg.FetchResponse)
+		if len(resp.Topics) > 0 || resp.ThrottleMillis <= 0 {
+			return resp, kerr.ErrorForCode(resp.ErrorCode)
+		}
+		if err := refusals.wait(l.ctx); err != nil {
+			return nil, err
+		}
+	}
+}
+
 // answer is a checked fetch response for one partition.
 type answer struct {
 	mirror.Fetched
@@ -95,13 +132,9 @@ func parseAnswer(p *kmsg.FetchResponseTopicPartition, from cluster.Offset) (a an
 func (l *fetchLoop) fetchBatches(c *copier, offset cluster.Offset, maxBytes int32) (answer, error) {
 	req := newFetchRequest(idleWait, 0, maxBytes) // a remote read needs the wait
 	addToFetch(req, c, offset, maxBytes)
-	raw, err := l.request(req)
+	resp, err := l.fetchWithinQuota(req)
 	if err != nil {
 		return answer{}, err
-	}
-	resp := raw.(*kmsg.FetchResponse)
-	if resp.ErrorCode != 0 {
-		return answer{}, kerr.ErrorForCode(resp.ErrorCode)
 	}
 	for _, t := range resp.Topics {
 		if len(t.Partitions) != 1 || !c.isNamed(partitionKey{t.Topic, t.TopicID, t.Partitions[0].Partition}) {
@@ -121,7 +154,7 @@ func (l *fetchLoop) fetchBatches(c *copier, offset cluster.Offset, maxBytes int3
 	return answer{}, errOmitted
 }
 
-// listOffset asks for the log start offset or the high watermark, which Kafka leaves out of a failed fetch.
+// listOffset asks for an offset that a fetch does not tell. Kafka leaves even the log start out of a failed one.
 func (l *fetchLoop) listOffset(c *copier, timestamp int64) (cluster.Offset, error) {
 	p := kmsg.NewListOffsetsRequestTopicPartition()
 	p.Partition = c.id.Partition

@@ -65,11 +65,11 @@ func (c *copier) sourceRecords(l *fetchLoop, from cluster.Offset) mirror.Records
 	highWatermark := cluster.NoOffset
 	return recordsFrom(from, func(at cluster.Offset) (mirror.Fetched, error) {
 		for stalls := 0; highWatermark == cluster.NoOffset || at < max(highWatermark, c.log.LogEndOffset()); stalls++ {
-			// A source answers without records while it throttles, or reads its own object store.
+			// A source answers without records while it reads its own object store. A smaller read may end in time.
 			if stalls == maxStalls || !chans.Sleep(c.ctx, time.Duration(stalls)*minRetryPause) {
 				return mirror.Fetched{}, errNoRecords
 			}
-			a, err := c.fetchToCompare(l, at, rereadBytes)
+			a, err := c.fetchToCompare(l, at, int32(max(rereadBytes>>stalls, minPartitionBytes)))
 			if err != nil {
 				return mirror.Fetched{}, err
 			}

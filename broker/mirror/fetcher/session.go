@@ -29,18 +29,27 @@ type session struct {
 	names     map[cluster.TopicID]string
 }
 
-func newSession() session {
-	return session{
+// noSession is the epoch of a fetch that does not want a session.
+const noSession = -1
+
+// newSession returns an empty session. For remote reads it never opens one at the source. Kafka keeps a partition
+// first in a session until it has returned records, so one whose reads hang would shut out the others.
+func newSession(remote bool) session {
+	s := session{
 		fetched: map[partitionKey]*copier{}, changed: map[partitionKey]*copier{},
 		forgotten: map[partitionKey]cluster.TopicID{}, names: map[cluster.TopicID]string{},
 	}
+	if remote {
+		s.epoch = noSession
+	}
+	return s
 }
 
 // put adds a partition, or notes that its log end offset has moved.
 func (s *session) put(c *copier) {
 	key := c.nameKey()
 	if id, ok := s.forgotten[key]; ok && id != c.leader.topicID {
-		s.epoch = 0 // a session cannot change a topic's id, so replace it
+		s.epoch = min(s.epoch, 0) // a session cannot change a topic's id, so replace it
 	}
 	delete(s.forgotten, key)
 	s.fetched[key] = c
@@ -77,7 +86,7 @@ func (c *copier) isNamed(key partitionKey) bool {
 }
 
 // fill makes req the session's next request.
-func (s *session) fill(req *kmsg.FetchRequest) {
+func (s *session) fill(req *kmsg.FetchRequest, partitionBytes int32) {
 	req.SessionID, req.SessionEpoch = s.id, s.epoch
 	listed := s.fetched
 	if s.epoch > 0 {
@@ -98,7 +107,7 @@ func (s *session) fill(req *kmsg.FetchRequest) {
 	}
 	for _, copiers := range byTopic {
 		for _, c := range copiers {
-			addToFetch(req, c, c.log.LogEndOffset(), maxPartitionBytes)
+			addToFetch(req, c, c.log.LogEndOffset(), partitionBytes)
 		}
 	}
 	// New maps, because iterating over a cleared map costs as much as when it was full.
@@ -108,9 +117,9 @@ func (s *session) fill(req *kmsg.FetchRequest) {
 // advance takes the session's id from a successful response. It returns false for the empty response with which Kafka
 // enforces a quota, since that says nothing about the partitions.
 func (s *session) advance(resp *kmsg.FetchResponse) bool {
-	throttled := len(resp.Topics) == 0 && (resp.ThrottleMillis > 0 || s.epoch == 0)
+	throttled := len(resp.Topics) == 0 && (resp.ThrottleMillis > 0 || s.epoch <= 0)
 	if s.id = resp.SessionID; s.id == 0 {
-		s.epoch = 0
+		s.epoch = min(s.epoch, 0)
 	} else {
 		s.epoch = s.epoch%math.MaxInt32 + 1
 	}

@@ -1,6 +1,6 @@
 // Package source connects a broker to the clusters that its mirrors copy.
 //
-// Owns: one Kafka client for each mirror, and the check of a new address or login.
+// Owns: the Kafka clients of each mirror, and the check of a new address or login.
 // May not touch: files, logs and the metadata.
 //
 // Invariants:

@@ -57,6 +57,8 @@ type Pool struct {
 // Client sends requests to one source. Only its Pool closes it.
 type Client struct {
 	*kgo.Client
+	// Second has connections of its own, for fetches that would hold up the others.
+	Second   *kgo.Client
 	settings Settings
 	abort    context.CancelFunc
 }
@@ -130,6 +132,7 @@ func (p *Pool) remove(mirror string) {
 func (c *Client) close() {
 	c.abort() // so that Close does not wait for a silent source
 	c.Close()
+	c.Second.Close()
 }
 
 func (p *Pool) newClient(settings Settings) (*Client, error) {
@@ -161,5 +164,6 @@ func (p *Pool) newClient(settings Settings) (*Client, error) {
 		abort()
 		return nil, err
 	}
-	return &Client{client, settings, abort}, nil
+	second, _ := kgo.NewClient(options...) // it fails only for invalid options
+	return &Client{client, second, settings, abort}, nil
 }
