@@ -30,8 +30,9 @@ offsets with one of:
 
 The file has rows of TOPIC,PARTITION,OFFSET or GROUP,TOPIC,PARTITION,OFFSET,
 separated by commas, semicolons or tabs. A header row allows any column order,
-as in the tables of kafka-consumer-groups and rpk; rows with - for the offset are
-skipped. JSON works too: the output of -o json, or
+as in the tables of kafka-consumer-groups, rpk and kafkactl. Partitions without
+a commit are skipped. The lines of kcat -Q and kafka-get-offsets work too. So
+does JSON: that of -o json, of rpk, kafkactl and kafkajs, or
   {"partitions":[{"topic":"orders","partition":0,"offset":42}]}
 
 An offset outside the log is moved to the nearest end, with a note. The group
