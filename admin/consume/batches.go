@@ -42,6 +42,15 @@ func FindTopic(ctx context.Context, conn *client.Connection, name string) (kadm.
 func ReadBatches(
 	ctx context.Context, conn *client.Connection, t kadm.TopicDetail, ranges []Range, visit BatchVisitor,
 ) error {
+	return readBatches(t, ranges, visit, func(parts []FetchPartition) ([]kmsg.FetchResponseTopicPartition, error) {
+		return Fetch(ctx, conn, t, client.ReadUncommitted, parts)
+	})
+}
+
+// fetchFunc fetches from partitions that have one leader. It ends their reading by returning no answer.
+type fetchFunc func([]FetchPartition) ([]kmsg.FetchResponseTopicPartition, error)
+
+func readBatches(t kadm.TopicDetail, ranges []Range, visit BatchVisitor, fetchFromLeader fetchFunc) error {
 	byLeader := map[int32][]Range{}
 	for _, r := range ranges {
 		if r.From < r.End {
@@ -57,7 +66,7 @@ func ReadBatches(
 		if t.Partitions[parts[0].Partition].Leader < 0 {
 			return nil, kerr.LeaderNotAvailable
 		}
-		return Fetch(ctx, conn, t, client.ReadUncommitted, parts)
+		return fetchFromLeader(parts)
 	}
 	var visiting sync.Mutex
 	visitAlone := func(partition int32, b recordbatch.Batch) bool {
@@ -76,17 +85,15 @@ func ReadBatches(
 	return failed
 }
 
-func readFromLeader(
-	ranges []Range, fetch func([]FetchPartition) ([]kmsg.FetchResponseTopicPartition, error), visit BatchVisitor,
-) (failed error) {
+func readFromLeader(ranges []Range, fetch fetchFunc, visit BatchVisitor) (failed error) {
 	for len(ranges) > 0 {
 		var parts []FetchPartition
 		for _, r := range ranges {
 			parts = append(parts, FetchPartition{Partition: r.Partition, Offset: r.From, BytesMax: batchFetchBytes})
 		}
 		answers, err := fetch(parts)
-		if err != nil {
-			return err
+		if len(answers) == 0 {
+			return cmp.Or(err, failed)
 		}
 		for _, answer := range answers {
 			i := slices.IndexFunc(ranges, func(r Range) bool { return r.Partition == answer.Partition })

@@ -2,6 +2,7 @@ package process
 
 import (
 	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -113,4 +114,46 @@ func TestOneLoadByAnotherClientDoesNotMoveATopicsKeys(t *testing.T) {
 
 	load("librdkafka", "user", 1200, "--partitioner", "crc32")
 	require.Contains(t, load("librdkafka", "user", 10), "keys are placed by crc32")
+}
+
+func TestOneKeyedRecordDownloadsAboutAMegabyte(t *testing.T) {
+	t.Parallel()
+	s := shell{kit.Start(t, nil), t}
+	// load writes 3 MB, in batches of a few records.
+	load := func(topic string, keys int, hash string) {
+		var input strings.Builder
+		for i := range 6000 {
+			fmt.Fprintf(&input, "user-%d=%0500d\n", i%keys, i)
+		}
+		s.does(input.String(), "produce", topic, "--key-separator", "=", "--partitioner", hash)
+	}
+	for topic, c := range map[string]struct {
+		policy string
+		keys   int
+	}{"few-keys": {"delete", 16}, "many-keys": {"delete", 6000}, "compacted": {"compact", 6000}} {
+		s.line(
+			0,
+			"topic create %s --partitions 24 --config max.message.bytes=8000 --config cleanup.policy=%s",
+			topic,
+			c.policy,
+		)
+		load(topic, c.keys, "crc32")
+		// A busy machine can outlast the sample's wait. Java's hash agrees on this key, so such a try leaves no doubt.
+		kit.Eventually(t, kit.ClusterTimeout, "a small sample shows the hash of "+topic, func() bool {
+			before := s.Metric("strandline_fetch_bytes_total")
+			_, stderr, code := s.CLI("user-1=new", "produce", topic, "--key-separator", "=")
+			bytes := s.Metric("strandline_fetch_bytes_total") - before
+			return code == 0 && strings.Contains(stderr, "keys are placed by crc32") && bytes < 1.6e6
+		})
+	}
+
+	// The newest records use up their share of the sample, and the oldest still show that the topic has grown.
+	s.line(0, "topic create grown --partitions 2 --config cleanup.policy=compact --config max.message.bytes=4000000")
+	load("grown", 6000, "murmur2")
+	s.line(0, "topic alter grown --partitions 3 --force")
+	load("grown", 6000, "murmur2")
+	kit.Eventually(t, kit.ClusterTimeout, "the write is refused", func() bool {
+		_, stderr, code := s.CLI("user-7=new", "produce", "grown", "--key-separator", "=")
+		return code == 1 && strings.Contains(stderr, "no known hash")
+	})
 }
