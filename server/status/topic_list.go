@@ -7,12 +7,14 @@ import (
 	"strandline/broker/mirror"
 	"strandline/internal/cluster"
 	"strandline/metadata/access"
+	"strandline/metadata/config"
 	"strandline/metadata/image"
 )
 
 // traits reads the traits of topics from the metadata.
 func (r *Reporter) traits(_ context.Context, q Query) (map[string]report.TopicTraits, error) {
 	all := map[string]report.TopicTraits{}
+	isCompacted := r.compactionTest()
 	seesCluster := q.caller.MayList(access.Describe, access.Cluster, access.ClusterName)
 	for t := range q.img.Topics() {
 		if !q.includesTopic(t) {
@@ -26,8 +28,8 @@ func (r *Reporter) traits(_ context.Context, q Query) (map[string]report.TopicTr
 			}
 		}
 		if q.showsConfigs(t) {
-			settings := r.TopicConfig(t)
-			traits.Compacted, traits.Bucket = settings.CleanupPolicy.Compact(), settings.Bucket
+			traits.Compacted = isCompacted(t)
+			traits.Bucket = t.Configs[config.WritePathKey] == config.WritePathBucket
 		}
 		if seesCluster || q.showsConfigs(t) {
 			traits.Mirror = t.Mirror()
@@ -37,6 +39,24 @@ func (r *Reporter) traits(_ context.Context, q Query) (map[string]report.TopicTr
 		all[t.Name] = traits
 	}
 	return all, nil
+}
+
+// compactionTest returns a function for one request that reports whether a topic is compacted. Resolving all settings
+// of each topic would be most of the cost of a list, so the function does that once for each cleanup.policy.
+func (r *Reporter) compactionTest() func(*image.Topic) bool {
+	type override struct {
+		value string
+		isSet bool // an empty policy is valid
+	}
+	compacts := map[override]bool{}
+	return func(t *image.Topic) bool {
+		var policy override
+		policy.value, policy.isSet = t.Configs["cleanup.policy"]
+		if _, known := compacts[policy]; !known {
+			compacts[policy] = r.TopicConfig(t).CleanupPolicy.Compact()
+		}
+		return compacts[policy]
+	}
 }
 
 // showsConfigs reports whether the caller may see a topic's configs.
@@ -73,6 +93,7 @@ func (r *Reporter) recordCounts(ctx context.Context, q Query) (map[string]report
 	// No log remembers for good whether it holds a marker, so the cluster's first transactional id puts all topics in
 	// doubt.
 	_, transactions := q.img.Topic(cluster.TransactionsTopic)
+	isCompacted := r.compactionTest()
 	counts := map[string]report.RecordCount{}
 	for t := range q.img.Topics() {
 		if !q.includesTopic(t) {
@@ -87,7 +108,7 @@ func (r *Reporter) recordCounts(ctx context.Context, q Query) (map[string]report
 		if sum.Partitions != len(t.Partitions) {
 			continue
 		}
-		mayBeCompacted := !q.showsConfigs(t) || r.TopicConfig(t).CleanupPolicy.Compact()
+		mayBeCompacted := !q.showsConfigs(t) || isCompacted(t)
 		counts[t.Name] = report.RecordCount{
 			Offsets: sum.Offsets,
 			Sparse:  transactions || mayBeCompacted || t.IsMirror() || t.IsAttached(),

@@ -19,6 +19,17 @@ func (k *kit) configured(name, key, value string) string {
 		images.Healthy(1)).Topic.String()
 }
 
+func TestEachTopicHasItsOwnPolicyOrTheBrokers(t *testing.T) {
+	bubble(t, func(k *kit) {
+		k.r.Broker.Static = map[string]string{"log.cleanup.policy": "compact"}
+		k.configured("empty", "cleanup.policy", "")
+		k.configured("own", "cleanup.policy", "delete")
+		k.topic("inherited", images.Healthy(1))
+		require.Equal(k, map[string]report.TopicTraits{"empty": {}, "own": {}, "inherited": {Compacted: true}},
+			fetch[map[string]report.TopicTraits](k, report.TraitsPath))
+	})
+}
+
 func TestTraitsFollowTheRights(t *testing.T) {
 	bubble(t, func(k *kit) {
 		type traits = map[string]report.TopicTraits
