@@ -1,7 +1,7 @@
 package report
 
-// Paths of the status responses about the ages of records. The leaders answer from the catalog and their local
-// segments. Only Kafka listeners serve these paths.
+// Paths of the status responses about the ages of records. The leaders answer from the catalog, their local
+// segments and a trimmed object. Only Kafka listeners serve these paths.
 const (
 	// HistoryPath has the Histories of all topics that the caller may describe, or of ?topic=NAME.
 	HistoryPath = "/topics/history"

@@ -55,6 +55,9 @@ type PartitionState struct {
 
 	Reads
 
+	// SparesExpired says that the oldest records are older than retention.ms, and stay until a day has passed since
+	// their write or upload.
+	SparesExpired bool `json:"sparesExpired,omitempty"`
 	// ActiveOffset is the start of the active segment.
 	ActiveOffset    *cluster.Offset  `json:"activeSegmentOffset,omitempty"`
 	LocalCompaction *LocalCompaction `json:"localCompaction,omitempty"`

@@ -16,6 +16,7 @@ import (
 	"strandline/internal/hold"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
+	"strandline/server/status/timeline"
 )
 
 // localPartitions describes this broker's replicas of a topic.
@@ -161,8 +162,12 @@ func (r *Reporter) describePartition(t *image.Topic, index int32) report.Partiti
 		o.SealsBy = r.sealDeadline(&o)
 	}
 	p.Seals, p.NextRetention = describeNextSegmentRoll(o, r.Now()), nextRetentionText(o)
-	if slices.ContainsFunc(r.Replicas.Holds(tp), func(h *hold.Hold) bool { return h.Stops(hold.Retention) }) {
+	switch src := (timeline.Source{Status: s, Catalog: r.Meta.Catalog(), Now: r.Now()}); {
+	case slices.ContainsFunc(r.Replicas.Holds(tp), func(h *hold.Hold) bool { return h.Stops(hold.Retention) }):
 		p.NextRetention = "keeps expired records, because retention is paused"
+	case s.Leading && !t.AttachMode().ReadOnly() && timeline.Spares(src, o.Settings):
+		p.SparesExpired = true
+		p.NextRetention += "; records older than retention.ms stay for up to a day after their write or upload"
 	}
 	if t.AttachMode().ReadOnly() {
 		p.Seals = "never: the topic is read-only"

@@ -7,6 +7,7 @@ import (
 	"strandline/admin/report"
 	"strandline/broker/replicas"
 	"strandline/broker/storage/cleaner"
+	"strandline/metadata/catalog"
 	"strandline/metadata/config"
 	"strandline/tiering/sweep"
 )
@@ -87,4 +88,32 @@ func (d *dryRun) expireSegments(segments []cleaner.Segment) {
 		}
 	}
 	d.local.LogStart = to
+}
+
+// Spares reports whether the partition's oldest records are older than retention.ms, and stay only because they were
+// written or uploaded within the last day.
+func Spares(src Source, settings config.Topic) bool {
+	age, err := src.ageOfOldest()
+	expires := func(age sweep.Age) bool { return sweep.Expires(age, -1, settings, src.Now) } // no size is beyond a limit
+	return err == nil && age.RecordsMs != 0 && expires(sweep.Age{RecordsMs: age.RecordsMs}) && !expires(age)
+}
+
+// ageOfOldest returns the age of the object or segment that retention would delete first. Its RecordsMs is 0 if there
+// is none.
+func (src Source) ageOfOldest() (age sweep.Age, err error) {
+	start := src.Status.LogStartOffset
+	if start >= src.Status.RemoteEndOffset {
+		if segments := src.segmentsFrom(start); len(segments) > 0 {
+			age = sweep.Age{RecordsMs: ageIn(segments[0].MaxTimestamp), UploadedMs: segments[0].Modified.UnixMilli()}
+		}
+		return age, nil
+	}
+	err = src.Catalog.View(src.Status.Partition, func(sum catalog.Summary, objects catalog.Reader) error {
+		for s, err := range catalog.LiveAfter(sum.Readable(), objects, start) {
+			age = sweep.AgeOf(s, src.Now)
+			return err
+		}
+		return nil
+	})
+	return age, err
 }

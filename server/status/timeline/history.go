@@ -59,10 +59,27 @@ func (t *Timeline) History(src Source, budget *Budget) (History, error) {
 	if err != nil {
 		return History{}, err
 	}
-	oldest, err := t.oldestOnDisk(src, diskStart, budget)
-	h := tier.History
-	h.Add(History{OldestLocalMs: oldest, MayBeOlder: t.diskMayBeOlder(src, diskStart, tier.datedEnd())})
+	h, err := t.historyOfDisk(src, diskStart, tier.datedEnd(), budget)
+	h.Add(tier.History)
+	h.Add(t.historyOfTrimmed(src, tier))
 	return h, err
+}
+
+// historyOfTrimmed dates the rest of the object in which the log starts, if only the store has it. The catalog bounds
+// those records by the deleted ones, so a topic that was trimmed to a date would seem to go back further.
+func (t *Timeline) historyOfTrimmed(src Source, tier tierHistory) History {
+	object := tier.trimmed
+	if object.objects == 0 {
+		return History{}
+	}
+	t.trimmed = findSample([]sample{t.trimmed}, sampleKey{from: tier.basis.logStart, version: tier.basis.generation})
+	t.trimmed.scan(src, object.end)
+	h := History{OldestRemoteOnlyMs: t.trimmed.oldestMs}
+	if t.trimmed.next < object.end || t.trimmed.oldestMs == 0 {
+		h.OldestBoundMs = earlier(object.oldestMs, object.boundMs)
+		h.MayBeOlder = object.unbounded
+	}
+	return h
 }
 
 // diskStart returns the offset from which reads need no store.
@@ -79,6 +96,9 @@ func (src Source) diskStart() (cluster.Offset, error) {
 type tierHistory struct {
 	History
 	basis tierBasis
+	// trimmed is the object in which the log starts, if the disk lacks that start. History does not date its oldest
+	// record.
+	trimmed run
 	// leavesDoubt says that an object whose records are on the disk too does not date its oldest one.
 	leavesDoubt bool
 }
@@ -126,12 +146,14 @@ func (h *tierHistory) take(r run) bool {
 	if r.objects > 1 && (contains(logStart) || contains(diskStart)) {
 		return false
 	}
-	if contains(logStart) { // a trim may have deleted the oldest record
-		r.oldestMs, r.boundMs = 0, earlier(r.oldestMs, r.boundMs)
-	}
 	switch {
 	case r.end <= logStart:
-	case max(r.base, logStart) < diskStart:
+	case contains(logStart) && logStart < diskStart:
+		h.trimmed = r
+		h.Add(History{NewestRemoteOnlyMs: r.newestMs, RemoteOnlyBytes: r.objectBytes})
+	case contains(logStart): // a trim may have deleted the oldest record
+		h.leavesDoubt = true
+	case r.base < diskStart:
 		h.Add(History{
 			OldestRemoteOnlyMs: r.oldestMs,
 			OldestBoundMs:      r.boundMs,

@@ -36,6 +36,9 @@ type Source struct {
 	Log     Log
 	Catalog Catalog
 	Now     time.Time
+	// Scan returns the next batches from an offset on, from either tier. It serves reads that only make a date exact,
+	// and returns nothing if the request cannot afford them.
+	Scan func(from cluster.Offset) []byte
 }
 
 // Timeline holds what is remembered of one partition. Its zero value is ready. Use it for one leader epoch only,
@@ -43,7 +46,8 @@ type Source struct {
 type Timeline struct {
 	outline outline
 	tier    tierHistory
-	samples []sample
+	samples []sample // of local segments
+	trimmed sample   // of the object in which the log starts
 }
 
 // readTier brings the outline up to date, and calls read while it agrees with the catalog.

@@ -45,6 +45,7 @@ type leader struct {
 	now       time.Time
 	batches   []recordbatch.Batch
 	diskReads int
+	scans     int // how many more batches Scan returns
 }
 
 func newLeader(t *testing.T) *leader {
@@ -71,6 +72,15 @@ func (l *leader) ReadDecided(dst []byte, from cluster.Offset, maxBytes int) ([]b
 		}
 	}
 	return dst, nil
+}
+
+func (l *leader) scan(from cluster.Offset) []byte {
+	i := slices.IndexFunc(l.batches, func(b recordbatch.Batch) bool { return b.NextOffset() > from })
+	if i < 0 || l.scans == 0 {
+		return nil
+	}
+	l.scans--
+	return l.batches[i]
 }
 
 // upload adds an object that is not on the disk.
@@ -119,7 +129,7 @@ func (l *leader) trim(start cluster.Offset) {
 
 func (l *leader) source() Source {
 	l.status.ReadsNeedStore = l.status.LogStartOffset < l.diskStart
-	return Source{Status: l.status, Log: l, Catalog: l, Now: l.now}
+	return Source{Status: l.status, Log: l, Catalog: l, Now: l.now, Scan: l.scan}
 }
 
 func entries(n int) *Budget { return &Budget{Entries: n, Late: func() bool { return false }} }
@@ -371,6 +381,7 @@ func (l *leader) historyOfEachEntry() History {
 	for _, s := range l.table.All() {
 		h.take(runOf(s, l.now))
 	}
+	h.Add(History{OldestBoundMs: earlier(h.trimmed.oldestMs, h.trimmed.boundMs), MayBeOlder: h.trimmed.unbounded})
 	return h.History
 }
 
@@ -437,4 +448,79 @@ func TestADoubtfulOldestRecordHasBothBounds(t *testing.T) {
 	got := History{OldestBoundMs: ago(250), OldestRemoteOnlyMs: ago(200), OldestLocalMs: ago(1)}.Report()
 	require.True(t, got.OldestOrLater)
 	require.Equal(t, []int64{ago(250), ago(200)}, []int64{got.OldestMs, got.OldestAtLatestMs})
+}
+
+func TestScansDateTheSegmentsFromBeforeARestart(t *testing.T) {
+	for name, c := range map[string]struct{ last, oldest int64 }{
+		"in order":              {ago(1), ago(300)},
+		"a backfill at the end": {ago(350), ago(350)},
+	} {
+		l := newLeader(t)
+		l.upload(ago(300), ago(200), ago(200))
+		l.write(ago(0), append(slices.Repeat([]int64{ago(2)}, 2000), c.last)...)
+		l.scans = 600
+		require.True(t, l.history().MayBeOlder, name)
+		l.scans = 600 // enough only if the scan continues
+		got := l.history().Report()
+		require.False(t, got.OldestOrEarlier, name)
+		require.Equal(t, c.oldest, got.OldestMs, name)
+		l.scans = 1
+		require.Equal(t, got, l.history().Report(), name)
+		require.Equal(t, 1, l.scans, name)
+	}
+}
+
+func TestWhatIsNotScanned(t *testing.T) {
+	for name, change := range map[string]func(*locallog.SegmentInfo){
+		"a noted segment": func(s *locallog.SegmentInfo) { s.DatedEnd = s.Next },
+		"a whole disk":    func(s *locallog.SegmentInfo) { s.Bytes = undatedBytesMax + 1 },
+	} {
+		l := newLeader(t)
+		l.write(ago(0), slices.Repeat([]int64{ago(2)}, 2000)...)
+		change(&l.status.Segments[0])
+		l.scans = 5000
+		require.Equal(t, name == "a whole disk", l.history().MayBeOlder, name)
+		require.Equal(t, 5000, l.scans, name)
+	}
+}
+
+func TestAScanDatesWhatATrimHasLeftOfAnObject(t *testing.T) {
+	l := newLeader(t)
+	l.write(ago(0), ago(300), ago(290), ago(280), ago(270), ago(260), ago(250), ago(240), ago(230), ago(275), ago(200))
+	l.status.Segments = nil
+	l.upload(ago(300), ago(200), ago(200))
+	l.trim(3)
+	l.scans = 2
+	got := l.history().Report()
+	require.True(t, got.OldestOrLater)
+	require.Equal(t, []int64{ago(300), ago(270)}, []int64{got.OldestMs, got.OldestAtLatestMs})
+	l.scans = 5
+	require.Equal(t, shown(ago(275), 0, objectBytes), l.history().Report())
+	l.trim(9)
+	l.scans = 1
+	require.Equal(t, shown(ago(200), 0, objectBytes), l.history().Report())
+}
+
+func TestWhenRetentionSparesExpiredRecords(t *testing.T) {
+	for name, c := range map[string]struct {
+		fill   func(*leader)
+		limit  time.Duration
+		spares bool
+	}{
+		"no record":           {func(*leader) {}, 180 * day, false},
+		"uploaded today":      {func(l *leader) { l.upload(ago(300), ago(200), ago(0)) }, 180 * day, true},
+		"uploaded long ago":   {func(l *leader) { l.upload(ago(300), ago(200), ago(2)) }, 180 * day, false},
+		"not expired":         {func(l *leader) { l.upload(ago(300), ago(100), ago(0)) }, 180 * day, false},
+		"written today":       {func(l *leader) { l.write(ago(0), ago(200)) }, 180 * day, true},
+		"a purge":             {func(l *leader) { l.write(ago(0), ago(200)) }, day, false},
+		"without a timestamp": {func(l *leader) { l.write(ago(0), -1) }, 180 * day, false},
+		"behind newer records": {func(l *leader) {
+			l.upload(ago(9), ago(8), ago(8))
+			l.write(ago(0), ago(200))
+		}, 180 * day, false},
+	} {
+		l := newLeader(t)
+		c.fill(l)
+		require.Equal(t, c.spares, Spares(l.source(), limits(c.limit, 0)), name)
+	}
 }
