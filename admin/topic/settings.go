@@ -104,6 +104,21 @@ func (s Settings) InheritedValues() map[string]string {
 	return values
 }
 
+// Pending returns a change without the parts that the topic has already.
+func (s Settings) Pending(change Change) Change {
+	own := s.layers().Topic
+	change.Set = slices.DeleteFunc(slices.Clone(change.Set), func(pair string) bool {
+		key, value, _ := strings.Cut(pair, "=")
+		present, isSet := own[key]
+		return isSet && present == value
+	})
+	change.Reset = slices.DeleteFunc(slices.Clone(change.Reset), func(key string) bool {
+		_, isSet := own[key]
+		return !isSet
+	})
+	return change
+}
+
 // Losses returns a warning for each way in which change would discard data that the current settings keep. It ignores
 // local retention, which removes only local copies of uploaded records.
 func (s Settings) Losses(name string, change Change) (losses []string) {

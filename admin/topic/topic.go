@@ -96,15 +96,20 @@ func sendCreation(
 	if err != nil {
 		return r, err
 	}
-	err = c.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
-		resp, err := send(adm, ctx, partitions, replication, configs, name)
+	err = c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
+		resp, err := send(conn.Admin(), ctx, partitions, replication, configs, name)
 		if err != nil {
 			return err
 		}
 		if r, err = resp.On(name, nil); err == nil {
 			err = r.Err
 		}
-		return invalidConfigError(name, configs, err, withPartitionLimit(r.ErrMessage, err, partitions))
+		err = invalidConfigError(name, configs, err, withPartitionLimit(r.ErrMessage, err, partitions))
+		return explainLocalLimit(
+			err,
+			Change{Set: settings},
+			func() (Settings, error) { return readNewTopicSettings(ctx, conn) },
+		)
 	})
 	return r, err
 }
@@ -182,7 +187,7 @@ func sendChange(ctx context.Context, c *client.Flags, name string, change Change
 				return err
 			}
 			if err := sendConfigs(ctx, alterConfigs, name, set, change.Reset); err != nil {
-				return err
+				return explainLocalLimit(err, change, func() (Settings, error) { return readSettings(ctx, adm, name) })
 			}
 		}
 		return sendPartitions(ctx, updatePartitions, name, change.Partitions)
@@ -196,7 +201,8 @@ func ValidateConfigs(ctx context.Context, c *client.Flags, name string, change C
 		return err
 	}
 	return c.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
-		return sendConfigs(ctx, adm.ValidateAlterTopicConfigs, name, set, change.Reset)
+		err := sendConfigs(ctx, adm.ValidateAlterTopicConfigs, name, set, change.Reset)
+		return explainLocalLimit(err, change, func() (Settings, error) { return readSettings(ctx, adm, name) })
 	})
 }
 
