@@ -90,5 +90,5 @@ func waitReason(err error) string {
 	case errors.As(err, new(*kerr.Error)):
 		return "the source answers " + err.Error()
 	}
-	return err.Error()
+	return source.Cause(err).Error()
 }

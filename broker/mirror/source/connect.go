@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"regexp"
 	"strconv"
 	"strings"
@@ -109,7 +110,19 @@ func (c connector) explain(ctx context.Context, address string, err error) error
 	for op := (*net.OpError)(nil); errors.As(err, &op) && op.Op == "dial"; {
 		err, hint = op.Err, ""
 	}
+	if call, ok := errors.AsType[*os.SyscallError](err); ok {
+		err = call.Err // the name of the system call tells a user nothing
+	}
 	return fmt.Errorf("no broker answers at %s: %s%s", address, err.Error(), hint)
+}
+
+// Cause returns why a request could not connect to the source, without the words that kgo and the dialler put before
+// that. It returns any other error unchanged.
+func Cause(err error) error {
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
+		return op.Err
+	}
+	return err
 }
 
 // Check logs in at a source's bootstrap addresses and at every broker that the source advertises.
