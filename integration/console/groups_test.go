@@ -194,6 +194,7 @@ func TestGroupReset(t *testing.T) {
 		preview(row.to, row.value)
 		require.Equal(t, row.offsets, newOffsets(), row.to)
 		b.See(".command", row.flags, " -- '-reset")
+		require.Equal(t, row.to == "current", b.Count("#apply") == 0, "only a change can be applied: %s", row.to)
 	}
 	preview("age", markup)
 	require.Equal(t, 400, b.Status())

@@ -32,6 +32,58 @@ func (d datedTopic) sum(field func(report.PartitionState) int64) (sum int64) {
 	return sum
 }
 
+func TestTheOldestRecordAfterARestartATrimAndALowerRetention(t *testing.T) {
+	t.Parallel()
+	c := kit.StartCluster(t, 1, map[string]string{"remote.store.url": "file://" + t.TempDir()})
+	c.CreateTopic("year", 1, 1, "remote.storage.enable=true", "retention.ms=34560000000")
+	today := time.Now().UTC().Truncate(time.Second)
+	ago := func(days int) time.Time { return today.AddDate(0, 0, -days) }
+	writer := c.Client(kgo.DefaultProduceTopic("year"), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	write := func(ages ...int) {
+		for _, days := range ages { // each record is larger than what the leader reads of a segment in any case
+			record := &kgo.Record{Value: make([]byte, 100<<10), Timestamp: ago(days)}
+			require.NoError(t, writer.ProduceSync(t.Context(), record).FirstErr())
+		}
+	}
+	write(360, 300, 250, 200)
+	cli(t, c, "tier", "flush", "year")
+	cli(t, c, "topic", "alter", "year", "--config", "local.retention.ms=432000000")
+	kit.Eventually(t, waitTimeout, "the disk has no record", func() bool {
+		d := datesOf(t, c, "year")
+		return d.OldestMs != 0 && d.OnDisksSinceMs == 0
+	})
+	write(3, 2, 1)
+	c.Node(1).Restart(false)
+
+	b := browse(t, c.Node(1))
+	seeOldest := func(days int) {
+		b.until("the oldest record has its exact date", func() bool {
+			b.Open("/console/topic?name=year")
+			return b.Text("#oldest") == ago(days).Format(time.DateTime)+" UTC"
+		})
+	}
+	seeOldest(360)
+	cli(t, c, "topic", "trim", "year", "--before", "1", "--execute")
+	seeOldest(300)
+	require.Zero(t, b.Count("#spared"))
+
+	const review = "/console/topic/alter?name=year&value.retention.ms=180d"
+	b.Open(review)
+	b.Fill("[name=confirm]", "year")
+	b.Follow("button", "Apply")
+	b.See("#spared", "stays for up to a day")
+	b.Shoot("topic-spared-result")
+	b.Open(review)
+	b.Reloading("form", "nothing to apply")
+	require.Zero(t, b.Count("form[data-review] button"))
+	b.Shoot("topic-applied-review")
+	b.Open("/console/topic?name=year")
+	b.Reloading("#spared", "1 partition", "up to a day")
+	b.Click("details.partition summary")
+	b.Shoot("topic-spared")
+	require.Contains(t, cli(t, c, "topic", "describe", "year"), "removes nothing; records older than retention.ms stay")
+}
+
 func TestATopicShowsItsYearAndWhatALowerRetentionDeletes(t *testing.T) {
 	t.Parallel()
 	c, name := plain(t), unique(t, "year")

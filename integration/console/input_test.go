@@ -24,25 +24,29 @@ func TestFormsKeepTheirInputAndNameTheirFields(t *testing.T) {
 	}
 	problem := regexp.MustCompile(`<p class="notice problem.*`)
 	for path, want := range map[string][]string{
-		"records?topic=T&offset=1,100+":                             {">1100</a>"},
-		"records?topic=T&offset=1,10&q=typed":                       {"Offset 1,10: want a number", `value="typed"`},
-		"records?topic=T&from=time&time=":                           {"the time needs a date", `name="time"`},
-		"records?topic=T&partition=7":                               {"no partition 7", `value="7"`},
-		"topic/trim?name=T&before=offset&offset=1,100":              {"--before</span> 1100"},
-		"topic/trim?name=T&before=offset&offset=9,999":              {"“All of them” deletes", `value="9,999"`},
-		"topic/trim?name=T&before=age&age=soon":                     {"Older than soon", `value="soon"`},
-		"group/reset?name=T&to=shift&shift=-1,000":                  {"--shift-by</span> -1000"},
-		"group/reset?name=T&to=offset&offset=x":                     {"Offset x: want a number", `value="x"`},
-		"group/reset?name=T&to=age&age=soon":                        {"Some time ago soon"},
-		"group/reset?name=T&to=latest&topics=a:b":                   {"Topics a:b"},
-		"group/reset?name=T&to=file&file=":                          {"Offsets from a file: it has no"},
-		"topic/alter?name=T&value.retention.ms=abc":                 {"INVALID_CONFIG", `value="abc"`},
-		"topic/alter?name=T&value.retention.ms=-5":                  {"INVALID_CONFIG", `value="-5"`},
-		"topic/alter?name=T&value.retention.ms=unlimited":           {"retention.ms=-1"},
-		"topic/alter?name=T&value.segment.bytes=2,000,000":          {"segment.bytes=2000000"},
-		"topic/alter?name=T&partitions=0":                           {"Partitions 0: want a number from 1"},
-		"topics/create?configs=oops":                                {"under Other configs", ">oops</textarea>"},
-		"topics/create?retention.ms=-1&configs=retention.ms%3D1000": {"contradicts Retention"},
+		"records?topic=T&offset=1,100+":                                        {">1100</a>"},
+		"records?topic=T&offset=1,10&q=typed":                                  {"Offset 1,10: want a number", `value="typed"`},
+		"records?topic=T&from=time&time=":                                      {"the time needs a date", `name="time"`},
+		"records?topic=T&partition=7":                                          {"no partition 7", `value="7"`},
+		"topic/trim?name=T&before=offset&offset=1,100":                         {"--before</span> 1100"},
+		"topic/trim?name=T&before=offset&offset=9,999":                         {"“All of them” deletes", `value="9,999"`},
+		"topic/trim?name=T&before=age&age=soon":                                {"Older than soon", `value="soon"`},
+		"group/reset?name=T&to=shift&shift=-1,000":                             {"--shift-by</span> -1000"},
+		"group/reset?name=T&to=offset&offset=x":                                {"Offset x: want a number", `value="x"`},
+		"group/reset?name=T&to=age&age=soon":                                   {"Some time ago soon"},
+		"group/reset?name=T&to=latest&topics=a:b":                              {"Topics a:b"},
+		"group/reset?name=T&to=file&file=":                                     {"Offsets from a file: it has no"},
+		"topic/alter?name=T&value.retention.ms=abc":                            {"retention.ms abc: want a time such as 7d", `value="abc"`},
+		"topic/alter?name=T&value.retention.ms=-5":                             {"at least -1", `value="-5"`},
+		"topic/alter?name=T&value.local.retention.ms=1d&value.retention.ms=1h": {"set local.retention.ms no higher"},
+		"topic/alter?name=T&value.retention.ms=&shown.retention.ms=1":          {"nothing to apply"},
+		"events?since=2027-01-09+18:00":                                        {`value="2027-01-09 18:00"`, "2027-01-09 18:00Z"},
+		"mirrors?name=nope":                                                    {"there is no mirror nope"},
+		"topic/alter?name=T&value.retention.ms=unlimited":                      {"retention.ms=-1"},
+		"topic/alter?name=T&value.segment.bytes=2,000,000":                     {"segment.bytes=2000000"},
+		"topic/alter?name=T&partitions=0":                                      {"Partitions 0: want a number from 1"},
+		"topics/create?configs=oops":                                           {"under Other configs", ">oops</textarea>"},
+		"topics/create?retention.ms=-1&configs=retention.ms%3D1000":            {"contradicts Retention"},
 		"group?name=T": {"479 beyond the end", `id="beyond"`},
 	} {
 		var page string
@@ -54,7 +58,7 @@ func TestFormsKeepTheirInputAndNameTheirFields(t *testing.T) {
 		for _, text := range want {
 			require.Contains(t, page, text, path)
 		}
-		require.NotContains(t, problem.FindString(page), "--", path)
+		require.NotRegexp(t, "--|[A-Z]_[A-Z]", problem.FindString(page), path)
 		require.NotContains(t, page, "caught up", path)
 	}
 

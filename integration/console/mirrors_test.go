@@ -2,6 +2,7 @@ package console_test
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -59,6 +60,11 @@ func TestWatchingAMirror(t *testing.T) {
 	b.Open("/console/mirrors")
 	b.Reloading("#topics", "waiting")
 	b.Reloading("#groups", "unknown")
+	b.Reloading("#mirror", "topics: no broker answers at "+source.Node(1).Addr)
+	b.until("no text has the dialler's words", func() bool {
+		b.Open(b.Location())
+		return !strings.Contains(b.Text("main"), "dial")
+	})
 	b.Shoot("mirrors-waiting")
 	b.Open("/")
 	b.Reloading("#health", "cannot list the source's topics")

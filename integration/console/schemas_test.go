@@ -207,6 +207,7 @@ func TestADeadLetterIsWrittenAgain(t *testing.T) {
 	b.Reloading("h1", "offset 0")
 	b.Follow(".actions a", "Write to another topic")
 	require.Equal(t, jobs, b.Attr("[name=to]", "value"))
+	b.See("form .check", "Keep the 1 header")
 	b.Shoot("record-copy")
 	b.Fill("[name=to]", jobs+"-absent")
 	b.Follow(".fields .primary")
@@ -218,7 +219,7 @@ func TestADeadLetterIsWrittenAgain(t *testing.T) {
 	reader := c.Client(kgo.ConsumeTopics(jobs))
 	defer reader.Close()
 	copied := reader.PollRecords(t.Context(), 1).Records()[0]
-	require.Equal(t, []any{letter.Key, letter.Value, letter.Headers}, []any{copied.Key, copied.Value, copied.Headers})
+	require.Equal(t, []any{letter.Key, letter.Value, letter.Headers[1:]}, []any{copied.Key, copied.Value, copied.Headers})
 }
 
 func TestAnExportIsWholeOrFails(t *testing.T) {

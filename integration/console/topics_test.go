@@ -171,7 +171,7 @@ func TestCreateConfigureAndDeleteATopic(t *testing.T) {
 	b.Fill(`[name="retention.ms"]`, "86400000")
 	b.Fill("[name=configs]", "max.message.bytes = 2048\n")
 	b.Follow("button", "Create")
-	b.See(".problem", "INVALID_TOPIC_EXCEPTION")
+	b.See(".problem", "Not valid")
 	b.Fill("[name=name]", name)
 	b.See(".command", "strandline topic create "+name+
 		" --partitions 2 --config 'retention.ms=86400000' --config 'max.message.bytes=2048'")
@@ -189,7 +189,7 @@ func TestCreateConfigureAndDeleteATopic(t *testing.T) {
 	b.Shoot("topic-configs")
 	b.Fill(`[name="value.compression.type"]`, markup)
 	b.Follow("button", "Review changes")
-	b.See(".problem", "INVALID_CONFIG")
+	b.See(".problem", "Not valid", "compression.type")
 	require.Equal(t, markup, b.Value(`[name="value.compression.type"]`))
 	b.Fill(`[name="value.compression.type"]`, "")
 

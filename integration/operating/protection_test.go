@@ -67,7 +67,7 @@ func TestDeletionProtection(t *testing.T) {
 	require.NotContains(t, page, "Preview")
 	status, page := node.Get("/console/topic/alter?name=ledger&value.retention.ms=1000&shown.retention.ms=-1")
 	require.Equal(t, http.StatusConflict, status)
-	require.Contains(t, page, "POLICY_VIOLATION")
+	require.Regexp(t, `class="notice problem.*deletion.protection`, page)
 	require.NotContains(t, page, "to confirm")
 	_, page = node.Get("/console/topic/alter?name=ledger&value.deletion.protection=false&shown.deletion.protection=true")
 	require.Contains(t, page, ">Apply<")

@@ -35,11 +35,11 @@ var offsetListing = page.TableSpec[group.Offset]{
 		{Title: "Log end", Number: true, Wide: true},
 		{
 			Key: "lag", Title: "Lag", Number: true,
-			Compare: page.CompareBy(func(o group.Offset) int64 { return sortKeyUnknownFirst(o.Lag) }),
+			Optional: func(o group.Offset) output.OptionalInt { return o.Lag },
 		},
 		{
 			Key: "age", Title: "Behind", Number: true,
-			Compare: page.CompareBy(func(o group.Offset) int64 { return sortKeyUnknownFirst(o.Unread.AgeMs) }),
+			Optional: func(o group.Offset) output.OptionalInt { return o.Unread.AgeMs },
 		},
 		{Title: "Read by", Wide: true},
 	},
@@ -87,7 +87,7 @@ var memberListing = page.TableSpec[member]{
 		{Title: "Assignment"},
 		{
 			Key: "lag", Title: "Lag", Number: true,
-			Compare: page.CompareBy(func(m member) int64 { return sortKeyUnknownFirst(m.Lag) }),
+			Optional: func(m member) output.OptionalInt { return m.Lag },
 		},
 	},
 }

@@ -58,14 +58,6 @@ func formatAge(ms int64) string {
 
 func stringOrEmpty(s *string) string { return *cmp.Or(s, new(string)) }
 
-// sortKeyUnknownFirst returns k's number, or a value that sorts below all others if k is unknown.
-func sortKeyUnknownFirst(k output.OptionalInt) int64 {
-	if !k.OK {
-		return -1 << 63
-	}
-	return k.N
-}
-
 // groupCommand returns a command line of `strandline group` for one group.
 func groupCommand(r *http.Request, verb, name string, flags ...string) string {
 	args := ""

@@ -65,12 +65,12 @@ var groupListing = page.TableSpec[*groupSummary]{
 		{Title: "Members", Number: true, Wide: true},
 		{
 			Key: "lag", Title: "Lag", Number: true,
-			Compare: page.CompareBy(func(s *groupSummary) int64 { return sortKeyUnknownFirst(s.Lag()) }),
+			Optional: (*groupSummary).Lag,
 		},
 		{Title: "Behind", Number: true},
 		{
 			Key: "rebalances", Title: "Rebalances", Number: true, Wide: true,
-			Compare: page.CompareBy(func(s *groupSummary) int64 { return sortKeyUnknownFirst(s.RebalanceCount()) }),
+			Optional: (*groupSummary).RebalanceCount,
 		},
 	},
 }

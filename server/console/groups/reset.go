@@ -7,6 +7,7 @@ import (
 	"math"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -116,6 +117,12 @@ type offsetChange struct {
 	By output.OptionalInt
 }
 
+// Changes reports whether the reset would change any offset. It does not if the Back button has returned to a preview
+// that was applied.
+func (v *resetView) Changes() bool {
+	return slices.ContainsFunc(v.Moves, func(m offsetChange) bool { return !m.By.OK || m.By.N != 0 })
+}
+
 // newResetView parses the URL query of the offset reset page. The form sends the group name in the id field, escaped
 // twice, because browsers rewrite line breaks in fields.
 func newResetView(r *http.Request) *resetView {
@@ -207,11 +214,15 @@ type plannedOffset struct {
 func encodeResetOffsets(offsets []group.ResetOffset, topics kadm.TopicDetails) (string, error) {
 	var plan []plannedOffset
 	for _, o := range offsets {
+		old := int64(-1)
+		if o.Old.OK {
+			old = o.Old.N
+		}
 		plan = append(plan, plannedOffset{
 			Topic:     o.Topic,
 			TopicID:   page.TopicID(topics[o.Topic]),
 			Partition: o.Partition,
-			Old:       max(sortKeyUnknownFirst(o.Old), -1),
+			Old:       old,
 			New:       o.New,
 		})
 	}

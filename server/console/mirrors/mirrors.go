@@ -3,9 +3,11 @@ package mirrors
 
 import (
 	"embed"
+	"fmt"
 	"html/template"
 	"net/http"
 	"slices"
+	"strings"
 
 	ops "strandline/admin/mirror"
 	"strandline/admin/output"
@@ -31,6 +33,9 @@ var views = page.NewViews(files, template.FuncMap{
 // Routes registers the page.
 func Routes(mux *http.ServeMux) { mux.HandleFunc("GET "+page.Mirrors.Path, serveMirrors) }
 
+// shownFindingsMax is how many problems mirrors.html shows.
+const shownFindingsMax = 10
+
 var statesByUrgency = []mirror.TopicState{
 	mirror.TopicStopped, mirror.TopicWaiting, mirror.TopicDetached, mirror.TopicCopying, mirror.TopicCaughtUp,
 	mirror.TopicDeleted,
@@ -49,7 +54,7 @@ var topicListing = page.TableSpec[mirror.TopicStatus]{
 		{Title: "Partitions", Number: true, Wide: true},
 		{
 			Key: "lag", Title: "Records behind", Number: true, Wide: true,
-			Compare: page.CompareBy(func(t mirror.TopicStatus) int64 { return t.Lag }),
+			Optional: func(t mirror.TopicStatus) output.OptionalInt { return output.IntUnlessNegative(t.Lag) },
 		},
 		{
 			Key: "time", Title: "Time behind", Number: true,
@@ -83,6 +88,16 @@ type view struct {
 	Visit  visit.Visit
 }
 
+// ReasonOf returns why a topic waits or has stopped, unless a problem at the top of the page says so already.
+func (v view) ReasonOf(t mirror.TopicStatus) string {
+	for _, p := range v.Shown.Problems[:min(len(v.Shown.Problems), shownFindingsMax)] {
+		if strings.HasSuffix(p.Text, t.Reason) && t.State == mirror.TopicWaiting {
+			return ""
+		}
+	}
+	return t.Reason
+}
+
 func serveMirrors(w http.ResponseWriter, r *http.Request) {
 	c := visit.Client(r)
 	status, err := ops.Status(r.Context(), c, "", "")
@@ -91,8 +106,14 @@ func serveMirrors(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	v := view{Mirrors: status, Stale: c.Stale, Visit: visit.FromRequest(r)}
+	name := r.URL.Query().Get("name")
+	named := slices.IndexFunc(status.Mirrors, func(m mirror.Status) bool { return m.Name == name })
+	if name != "" && named < 0 {
+		unknown := fmt.Errorf("there is no mirror %s", output.SafeName(name))
+		page.RenderError(w, r, page.Mirrors, &page.StatusError{Status: http.StatusNotFound, Err: unknown})
+		return
+	}
 	if len(status.Mirrors) > 0 {
-		named := slices.IndexFunc(status.Mirrors, func(m mirror.Status) bool { return m.Name == r.URL.Query().Get("name") })
 		v.Shown = &status.Mirrors[max(named, 0)]
 		v.Topics, v.Groups = page.BuildTable(r, v.Shown.Topics, topicListing),
 			page.BuildTable(r, v.Shown.Groups, groupListing)

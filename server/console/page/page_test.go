@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"strandline/admin/client"
 	"strandline/admin/output"
 	"strandline/admin/usage"
 )
@@ -91,6 +92,29 @@ func TestListFiltersSortsAndPages(t *testing.T) {
 	} {
 		require.Contains(t, html, want)
 	}
+}
+
+func TestRowsWithoutAValueComeLastInBothDirections(t *testing.T) {
+	spec := TableSpec[int64]{Columns: []Column[int64]{{Key: "n", Optional: output.IntUnlessNegative}}}
+	for order, want := range map[string][]int64{"n": {0, 5, -1}, "-n": {5, 0, -1}} {
+		r := httptest.NewRequest(http.MethodGet, "/?sort="+order, nil)
+		require.Equal(t, want, BuildTable(r, []int64{0, -1, 5}, spec).Rows)
+	}
+}
+
+func TestASentenceNeedsNoNameOfTheProtocol(t *testing.T) {
+	_, badUnit := usage.ConfigValue("retention.ms", "1mo")
+	require.Regexp(t, "^retention.ms", newErrorBox(badUnit).Text)
+	require.Equal(
+		t,
+		"no partition 7",
+		newErrorBox(client.KafkaErrorf(kerr.UnknownTopicOrPartition, "no partition 7")).Text,
+	)
+	require.Contains(
+		t,
+		newErrorBox(client.KafkaErrorf(kerr.TopicAuthorizationFailed, "no")).Text,
+		"TOPIC_AUTHORIZATION_FAILED",
+	)
 }
 
 func TestRefusedInputIsNotValid(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -64,7 +65,7 @@ type errorBox struct {
 }
 
 func newErrorBox(err error) errorBox {
-	p := errorBox{Title: "Failed", Text: client.ExplainError(err)}
+	p := errorBox{Title: "Failed", Text: withoutProtocolName(client.ExplainError(err), err)}
 	switch HTTPStatusOf(err) {
 	case http.StatusForbidden:
 		p.Title = "Denied"
@@ -84,6 +85,15 @@ func newErrorBox(err error) errorBox {
 		p.Text = labelled.reword(p.Text)
 	}
 	return p
+}
+
+// withoutProtocolName takes the name of a Kafka error out of its text, if a sentence of its own says more.
+func withoutProtocolName(text string, err error) string {
+	kafka, _ := errors.AsType[*kerr.Error](err)
+	if kafka == nil || (kafka != kerr.InvalidConfig && !errors.As(err, new(*client.KafkaError))) {
+		return text
+	}
+	return strings.NewReplacer(kafka.Error()+" ", "", kafka.Message+": ", "").Replace(text)
 }
 
 // RenderError responds with a page that shows only an error. If a GET failed because a broker is unavailable, the page

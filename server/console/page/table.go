@@ -7,17 +7,35 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"strandline/admin/output"
 )
 
 const rowsPerPage = 50
 
-// Column is a column of a table. It sorts if it has a Key and Compare.
+// Column is a column of a table. It sorts if it has a Key, and Compare or Optional.
 type Column[T any] struct {
 	Key, Title string
 	Number     bool // aligned right, and sorted from the largest at first
 	Wide       bool // hidden on a narrow screen; its cells need the class wide
 	Widest     bool // hidden on a medium screen too; its cells need the class widest
 	Compare    func(a, b T) int
+	// Optional returns the number to sort by. Rows that lack it come last, in both directions.
+	Optional func(T) output.OptionalInt
+}
+
+// compare orders two rows. direction is 1 for ascending, and -1 for descending.
+func (c Column[T]) compare(a, b T, direction int) int {
+	if c.Optional == nil {
+		return direction * c.Compare(a, b)
+	}
+	switch x, y := c.Optional(a), c.Optional(b); {
+	case x.OK == y.OK:
+		return direction * cmp.Compare(x.N, y.N)
+	case x.OK:
+		return -1
+	}
+	return 1
 }
 
 // CompareBy compares rows by one value.
@@ -79,7 +97,7 @@ func BuildTable[T any](r *http.Request, rows []T, l TableSpec[T]) Table[T] {
 	for _, c := range l.Columns {
 		h := Heading{Title: c.Title, Number: c.Number, Wide: c.Wide, Widest: c.Widest}
 		switch {
-		case c.Compare == nil:
+		case c.Key == "":
 		case order == c.Key:
 			h.Order, h.Link = "ascending", link("sort", "-"+c.Key)
 		case order == "-"+c.Key:
@@ -124,19 +142,20 @@ func (t TableSpec[T]) filterRows(rows []T, filter string) []T {
 func (t TableSpec[T]) sort(rows []T, wanted string) string {
 	for _, order := range []string{wanted, t.Sort} {
 		key, descending := strings.CutPrefix(order, "-")
-		i := slices.IndexFunc(t.Columns, func(c Column[T]) bool { return c.Key == key && c.Compare != nil })
-		if i < 0 {
+		i := slices.IndexFunc(t.Columns, func(c Column[T]) bool { return c.Key == key })
+		if key == "" || i < 0 {
 			continue
 		}
+		direction := 1
+		if descending {
+			direction = -1
+		}
 		slices.SortStableFunc(rows, func(a, b T) int {
-			switch by := t.Columns[i].Compare(a, b); {
-			case by == 0 && t.Text != nil:
+			by := t.Columns[i].compare(a, b, direction)
+			if by == 0 && t.Text != nil {
 				return strings.Compare(t.Text(a), t.Text(b))
-			case descending:
-				return -by
-			default:
-				return by
 			}
+			return by
 		})
 		return order
 	}

@@ -2,6 +2,7 @@ package records
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -36,6 +37,9 @@ type copyView struct {
 	Action          string
 	To, ToPartition string
 	Origin          deadLetterOrigin
+	// ErrorHeaders counts the headers that describe a dead letter's failure. The copy has them only with KeepErrors.
+	ErrorHeaders int
+	KeepErrors   bool
 
 	Written *kgo.Record
 	Failure error
@@ -59,6 +63,13 @@ func deadLetterOriginOf(r scan.Record) (o deadLetterOrigin) {
 	return o
 }
 
+// isErrorHeader reports whether share groups, Kafka Connect or Spring have added a header to a dead letter. A job that
+// went back to its queue with such headers would name a stale origin at its next failure.
+func isErrorHeader(h kgo.RecordHeader) bool {
+	return strings.HasPrefix(h.Key, "__dlq.errors.") || strings.HasPrefix(h.Key, "__connect.errors.") ||
+		strings.HasPrefix(h.Key, "kafka_dlt-")
+}
+
 // serveCopy shows the form, and for a POST writes the record to another topic. The record's
 // bytes never pass through the browser.
 func serveCopy(w http.ResponseWriter, r *http.Request) {
@@ -77,10 +88,12 @@ func serveCopy(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	c := &copyView{recordView: s, Origin: deadLetterOriginOf(s.Record)}
+	c.ErrorHeaders = len(s.Headers) - len(slices.DeleteFunc(headersOf(s.Record), isErrorHeader))
 	c.To, c.Action = c.Origin.Topic,
 		page.URL(copyPath, "topic", s.Topic, "partition", s.Partition, "offset", s.Offset, "id", s.TopicID)
 	if r.Method == http.MethodPost {
 		c.To, c.ToPartition = strings.TrimSpace(r.PostFormValue("to")), r.PostFormValue("to-partition")
+		c.KeepErrors = r.PostFormValue("keep-errors") != ""
 		c.Written, c.Failure = c.write(r)
 	}
 	views.Render(w, r, "copy.html", page.View{
@@ -105,6 +118,9 @@ func (c *copyView) write(r *http.Request) (*kgo.Record, error) {
 		Key:        c.Key.Bytes,
 		Value:      c.Value.Bytes,
 		RawHeaders: headersOf(c.Record),
+	}
+	if !c.KeepErrors {
+		record.RawHeaders = slices.DeleteFunc(record.RawHeaders, isErrorHeader)
 	}
 	return record.Write(r.Context(), produceClient(r))
 }

@@ -2,7 +2,6 @@ package topics
 
 import (
 	"cmp"
-	"math"
 	"net/http"
 	"slices"
 	"strings"
@@ -76,7 +75,7 @@ var topicTable = page.TableSpec[listRow]{
 		}},
 		{
 			Key: "records", Title: "Records", Number: true,
-			Compare: page.CompareBy(func(t listRow) int64 { return t.Records.N }),
+			Optional: func(t listRow) output.OptionalInt { return t.Records },
 		},
 		{
 			Key: "partitions", Title: "Partitions", Number: true, Wide: true,
@@ -88,29 +87,30 @@ var topicTable = page.TableSpec[listRow]{
 		},
 		{
 			Key: "disk", Title: "On disks", Number: true,
-			Compare: page.CompareBy(func(t listRow) int64 { return t.LocalBytes.N }),
+			Optional: func(t listRow) output.OptionalInt { return t.LocalBytes },
 		},
 		{
 			Key: "bucket", Title: "In the store", Number: true,
-			Compare: page.CompareBy(func(t listRow) int64 { return t.RemoteBytes.N }),
+			Optional: func(t listRow) output.OptionalInt { return t.RemoteBytes },
 		},
 		{
 			Key: "oldest", Title: "Oldest", Number: true, Wide: true,
-			Compare: page.CompareBy(func(t listRow) int64 { return -cmp.Or(t.OldestMs.N, math.MaxInt64) }),
+			// A column of numbers shows the largest first, which here is the greatest age.
+			Optional: func(t listRow) output.OptionalInt { return output.OptionalInt{N: -t.OldestMs.N, OK: t.OldestMs.OK} },
 		},
 		{
 			Key: "in", Title: "In", Number: true, Widest: true,
-			Compare: page.CompareBy(func(t listRow) int64 { return t.In.N }),
+			Optional: func(t listRow) output.OptionalInt { return t.In },
 		},
 		{
 			Key: "out", Title: "Out", Number: true, Widest: true,
-			Compare: page.CompareBy(func(t listRow) int64 { return t.Out.N }),
+			Optional: func(t listRow) output.OptionalInt { return t.Out },
 		},
 		{
 			Key: "groups", Title: "Groups", Widest: true,
 			Compare: page.CompareBy(func(t listRow) int { return -len(t.Readers) - t.Others }),
 		},
-		{Key: "lag", Title: "Largest lag", Number: true, Compare: page.CompareBy(func(t listRow) int64 { return t.Lag.N })},
+		{Key: "lag", Title: "Largest lag", Number: true, Optional: func(t listRow) output.OptionalInt { return t.Lag }},
 	},
 }
 

@@ -60,7 +60,7 @@ var partitionTable = page.TableSpec[partitionRow]{
 		},
 		{
 			Key: "lag", Title: "Largest lag", Number: true, Wide: true,
-			Compare: page.CompareBy(func(p partitionRow) int64 { return p.Lag.N }),
+			Optional: func(p partitionRow) output.OptionalInt { return p.Lag },
 		},
 		{
 			Key: "leader", Title: "Leader", Number: true, Wide: true,
@@ -86,7 +86,7 @@ var groupTable = page.TableSpec[*consumingGroup]{
 			Key: "partitions", Title: "Partitions", Number: true, Wide: true,
 			Compare: page.CompareBy(func(g *consumingGroup) int { return len(g.Offsets) }),
 		},
-		{Key: "lag", Title: "Lag", Number: true, Compare: page.CompareBy(func(g *consumingGroup) int64 { return g.Lag.N })},
+		{Key: "lag", Title: "Lag", Number: true, Optional: func(g *consumingGroup) output.OptionalInt { return g.Lag }},
 	},
 }
 
@@ -105,6 +105,7 @@ type topicView struct {
 	Rate       *report.Rate
 	Total      struct{ Records, Local, Remote int64 }
 	Troubles   map[string]int // partitions by their Trouble
+	Sparing    int            // partitions that keep expired records for a day
 	Holds      report.Holds
 	Held       []page.HeldUpload
 	Attachment page.Attachment // its Mode is "" unless the topic is attached
@@ -227,6 +228,9 @@ func (v *topicView) summarize(rows []partitionRow) {
 		}
 		if p.Trouble != "" {
 			v.Troubles[p.Trouble]++
+		}
+		if p.SparesExpired {
+			v.Sparing++
 		}
 		if t := p.OpenTransaction; t != nil && t.HeldSegments > 0 {
 			v.Held = append(v.Held, page.HeldUpload{Topic: p.Topic, Partition: p.Partition, OpenTransaction: t})

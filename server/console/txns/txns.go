@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"strandline/admin/client"
+	"strandline/admin/output"
 	"strandline/admin/report"
 	"strandline/admin/txn"
 	"strandline/server/console/page"
@@ -32,7 +33,7 @@ var openListing = page.TableSpec[txn.Row]{
 		{Key: "state", Title: "State", Compare: page.CompareBy(func(t txn.Row) string { return t.State })},
 		{
 			Key: "open", Title: "Open for", Number: true,
-			Compare: page.CompareBy(func(t txn.Row) int64 { return t.DurationMs.N }),
+			Optional: func(t txn.Row) output.OptionalInt { return t.DurationMs },
 		},
 		{Title: "Timeout", Number: true, Wide: true},
 		{Title: "Partitions", Wide: true},
