@@ -19,7 +19,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [test, lint, test-rest, test-table, test-deploy]
+        stage: [test, test-rest, test-table, test-deploy, test-simulated, lint]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:

@@ -12,7 +12,8 @@
 //
 // It prints one line a package with its seconds, the reason of each skip, the output of
 // each failure, and what it waits for while nothing ends. Then it prints the CPU seconds
-// of each suite and part, the slowest packages and tests, and "N passed, N failed, N skipped".
+// of each suite and part, the slowest packages and tests, a line "FAILED: ..." for each
+// failure, and "N passed, N failed, N skipped".
 //
 // The set long runs one package at a time, in the long form. With -C=DIR it tests the
 // module in that folder. It leaves out the tests of -group=deploy.
@@ -39,7 +40,7 @@ import (
 	"strandline/integration/kit/gomodule"
 )
 
-const usage = `make test|test-rest|test-deploy [TESTFLAGS="[-FLAG=VALUE...] [PACKAGE...]"]
+const usage = `make test|test-rest|test-simulated|test-table|test-deploy [TESTFLAGS="[-FLAG=VALUE...] [PACKAGE...]"]
 
 Flags are those of go test, each one word; packages are its patterns. With a
 package, -run or -skip, the choice is among all tests, not only the target's:
@@ -98,8 +99,8 @@ func main() {
 		fmt.Println("FAIL: no test ran")
 		ok = false
 	}
-	// A choice by the user, which makes the set all, may leave a package without tests.
-	if r.set != all {
+	// A choice by the user may leave a package without tests.
+	if !r.chosen {
 		for _, pkg := range t.withoutATest {
 			fmt.Println("FAIL: no test ran in", pkg)
 			ok = false
@@ -111,6 +112,7 @@ func main() {
 			ok = false
 		}
 	}
+	t.printFailedNames(os.Stdout)
 	fmt.Printf("%d passed, %d failed, %d skipped\n", t.passed, t.failed, t.skipped)
 	if !ok || t.failed > 0 {
 		os.Exit(1)
@@ -122,6 +124,7 @@ func toolsAreRequired() bool { return os.Getenv("STRANDLINE_REQUIRE_TOOLS") == "
 // A run is what the command line asks for.
 type run struct {
 	set          set
+	chosen       bool // the user has named packages or tests
 	checksFormat bool
 	onlyLists    bool
 	inRelease    bool
@@ -138,7 +141,8 @@ type run struct {
 }
 
 func parse(args []string) (run, error) {
-	if len(args) == 0 || !slices.Contains([]set{quick, rest, deploy, nightly, long, all}, set(args[0])) {
+	if len(args) == 0 ||
+		!slices.Contains([]set{quick, rest, simulated, tables, deploy, nightly, long, all}, set(args[0])) {
 		return run{}, errors.New("no set is named")
 	}
 	named := set(args[0])
@@ -155,6 +159,11 @@ func parse(args []string) (run, error) {
 	case long:
 		r.flags = []string{"-tags=deploy,moto", "-timeout=3h", "-parallel=2"}
 		chosen = long // a package's other tests can take hours in the long form
+	case simulated:
+		r.flags = []string{"-timeout=90m"} // the other stages of the gate may leave it no time at first
+	case tables:
+		r.dir = "table"
+		chosen = tables
 	case deploy:
 		r.flags = []string{"-tags=deploy"}
 	case nightly:
@@ -182,11 +191,13 @@ func parse(args []string) (run, error) {
 			r.binary = value
 		case name == "-run" || name == "-skip":
 			r.set = chosen
+			r.chosen = true
 			r.flags = append(r.flags, a)
 		case strings.HasPrefix(a, "-"):
 			r.flags = append(r.flags, a)
 		default:
 			r.set = chosen
+			r.chosen = true
 			r.patterns = append(r.patterns, a)
 		}
 	}

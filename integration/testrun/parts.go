@@ -124,7 +124,9 @@ func (r run) partOf(p listed) part {
 	switch {
 	case r.set == long:
 		return longPart
-	case p.ImportPath == module+"integration/simulation":
+	case r.set == tables:
+		return integrationPart
+	case slices.Contains(simulatedSuites, strings.TrimPrefix(p.ImportPath, module)):
 		return simulationPart
 	case startsClusters(p.ImportPath):
 		return clustersPart

@@ -5,7 +5,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -13,7 +12,7 @@ import (
 	"time"
 )
 
-// test has two phases. In each, tests that compute run beside tests that wait.
+// test runs the unit tests, which compute, beside the suites that wait. The other parts follow one at a time.
 func (r run) test() bool {
 	parts, err := r.parts()
 	if err != nil {
@@ -64,9 +63,8 @@ func (r run) test() bool {
 	})
 	runPart(integrationPart, withServers(2))
 	computing.Wait()
-	computing.Go(func() { runPart(simulationPart, r.simulation) })
+	runPart(simulationPart, r.simulation)
 	runPart(clustersPart, withServers(1))
-	computing.Wait()
 	runPart(longPart, withServers(1))
 	return !failed.Load()
 }
@@ -92,10 +90,9 @@ func (r run) buildServer(binary string) bool {
 	return err == nil
 }
 
-// simulation only computes, so it gets half the processors while the clusters wait.
+// simulation starts no server, so it does not wait for that build.
 func (r run) simulation(j job) bool {
-	half := max(1, runtime.GOMAXPROCS(0)/2)
-	j.flags = []string{"-count=1", fmt.Sprint("-parallel=", half)}
+	j.flags = []string{"-count=1"}
 	return r.each(1, j)
 }
 

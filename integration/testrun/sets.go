@@ -8,22 +8,30 @@ import (
 )
 
 // A set is the part of the tests that one run takes. Each test is in exactly one of quick,
-// rest, deploy and nightly. The first three are the gate, which a change must pass.
+// rest, simulated, tables, deploy and nightly. All but the last are the gate, which a change must pass.
 // The set long has the tests that skip in those, because they call kit.OnlyLong. It also repeats
 // those that call kit.AllCases.
 type set string
 
 const (
-	quick   set = "quick"   // make test
-	rest    set = "rest"    // make test-rest
-	deploy  set = "deploy"  // make test-deploy
-	nightly set = "nightly" // make test-nightly
-	long    set = "long"    // make test-release
-	all     set = "all"     // a choice by package, -run or -skip
+	quick     set = "quick"     // make test
+	rest      set = "rest"      // make test-rest
+	simulated set = "simulated" // make test-simulated
+	tables    set = "tables"    // make test-table
+	deploy    set = "deploy"    // make test-deploy
+	nightly   set = "nightly"   // make test-nightly
+	long      set = "long"      // make test-release
+	all       set = "all"       // a choice by package, -run or -skip
 )
 
 // deployPackage has the tests of the set deploy. They are behind the build tag deploy.
 const deployPackage = "integration/deploy"
+
+// simulatedSuites run whole clusters on a fake clock. They have no deadline on the real one, so the gate gives them the
+// lowest priority.
+var simulatedSuites = []string{
+	"integration/simulation", "integration/seams", "integration/timers", "integration/delivery",
+}
 
 // smokePackage is the one suite of make test that starts the binary.
 const smokePackage = "integration/smoke"
@@ -82,6 +90,10 @@ func homeOf(pkg string) set {
 		return nightly
 	case pkg == deployPackage:
 		return deploy
+	case slices.Contains(simulatedSuites, pkg):
+		return simulated
+	case strings.HasPrefix(pkg+"/", "table/"):
+		return tables
 	case pkg == smokePackage || slices.Contains(supportPackages, pkg):
 		return quick
 	case strings.HasPrefix(pkg, "integration/"):

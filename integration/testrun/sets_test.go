@@ -35,10 +35,13 @@ func TestEachTestIsInOneSet(t *testing.T) {
 		{"integration/archrules", "TestNew", quick},
 		{"integration/smoke", "TestNew", quick},
 		{"integration/protocol", "TestGroups", rest},
+		{"integration/seams", "TestNew", simulated},
+		{"table", "TestNew", tables},
+		{"table/copier", "TestNew", tables},
 		{"integration/deploy", "TestKubernetes", deploy},
 		{"integration/groupformat", "TestNew", nightly},
 	} {
-		for _, s := range []set{quick, rest, deploy, nightly, all} {
+		for _, s := range []set{quick, rest, simulated, tables, deploy, nightly, all} {
 			require.Equal(t, s == c.want || s == all, s.has(c.pkg, c.test), "%s in %s", c, s)
 		}
 	}
@@ -60,7 +63,7 @@ func TestAnEntryWithoutATestIsFound(t *testing.T) {
 }
 
 func TestTheTablesNameTestsThatExist(t *testing.T) {
-	for _, pkg := range slices.Concat(supportPackages, nightlySuites, []string{smokePackage, deployPackage}) {
+	for _, pkg := range slices.Concat(supportPackages, nightlySuites, simulatedSuites, []string{smokePackage, deployPackage}) {
 		require.DirExists(t, filepath.Join("../..", pkg))
 	}
 	for _, tests := range []table{toolTests, nightlyTests} {

@@ -38,6 +38,7 @@ type tally struct {
 	passed, failed, skipped int
 	withoutATest            []string // the packages that passed although none of their tests ran
 	failures                []string // the name and first lines of each
+	failedNames             []string // of tests, and of packages that failed outside a test
 	forbiddenSkips          []string // the skipped tests that have a short form and are not in machineSkips
 	machineSkips            []string // the name and reason of each test that skipped for one of machineNeeds
 	onlyLong                map[string]bool
@@ -192,6 +193,7 @@ func (t *tally) finishTest(p *progress, e event) {
 		t.passed++
 	case "fail":
 		t.failed++
+		t.failedNames = append(t.failedNames, name)
 		t.failures = append(t.failures, "FAIL "+name+"\n"+firstError(text))
 		fmt.Fprintf(t.out, "FAIL %s\n%s", name, text)
 	case "skip":
@@ -214,10 +216,14 @@ func (t *tally) finishPackage(p *progress, e event) {
 			lines := p.output[test]
 			if test == "" || slices.Contains(p.finished, test) {
 				fmt.Fprint(t.out, strings.Join(lines, ""))
-			} else if waiting := strings.HasPrefix(lines[len(lines)-1], "=== PAUSE"); !waiting || p.timedOut {
+			} else if !strings.HasPrefix(lines[len(lines)-1], "=== PAUSE") { // a paused test has not begun
 				p.output[test] = append(lines, "    no result: the process ended before this test did\n")
 				t.finishTest(p, event{Action: "fail", Package: e.Package, Test: test})
 			}
+		}
+		inPackage := func(name string) bool { return strings.HasPrefix(name, e.Package+" ") }
+		if !slices.ContainsFunc(t.failedNames, inPackage) {
+			t.failedNames = append(t.failedNames, e.Package+" (outside any test)")
 		}
 	}
 	if e.Action == "pass" && len(p.finished) == 0 {
@@ -235,6 +241,17 @@ func (t *tally) finishPackage(p *progress, e event) {
 	select {
 	case t.packageEnded <- struct{}{}:
 	default:
+	}
+}
+
+// printFailedNames prints the lines that .ci/run repeats at its end.
+func (t *tally) printFailedNames(out io.Writer) {
+	const namesMax = 30
+	for _, name := range t.failedNames[:min(len(t.failedNames), namesMax)] {
+		fmt.Fprintln(out, "FAILED:", name)
+	}
+	if more := len(t.failedNames) - namesMax; more > 0 {
+		fmt.Fprintln(out, "FAILED:", more, "more")
 	}
 }
 

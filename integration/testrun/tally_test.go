@@ -33,6 +33,24 @@ func TestAPanicHidesNoOtherTest(t *testing.T) {
 	require.Equal(t, [2]int{3, 3}, [2]int{results.passed, results.failed}, out.String())
 }
 
+func TestTheLastLinesNameWhatFailed(t *testing.T) {
+	pkg := testdata(t, "ends")
+	for end, want := range map[string]string{
+		"timeout": "TestEnds", "kill": "TestEnds", "main": "(outside any test)",
+	} {
+		flags := []string{"-count=1"}
+		if end == "timeout" {
+			flags = append(flags, "-timeout=3s")
+		}
+		var out, last strings.Builder
+		results := newTally(&out)
+		_, ok := results.test([]string{"TEST_END=" + end}, flags, pkg)
+		require.False(t, ok)
+		results.printFailedNames(&last)
+		require.Equal(t, "FAILED: "+pkg[0]+" "+want+"\n", last.String(), out.String())
+	}
+}
+
 func TestOnlyALongFormOrTheMachineMayCauseASkip(t *testing.T) {
 	var out strings.Builder
 	results := newTally(&out)
