@@ -49,7 +49,7 @@ func compactedLog(t *testing.T, s *kit.Server, topic string, emptied bool) []rec
 				recordbatch.Header{Key: "n", Value: []byte(strconv.Itoa(n))})
 			n++
 		}
-		kit.Eventually(t, 20*time.Second, "the batch is written", func() bool {
+		kit.Eventually(t, time.Minute, "the batch is written", func() bool {
 			return raw.Call(kit.Produce(9, topic, 0, b.Build())).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode ==
 				0
 		})

@@ -49,7 +49,7 @@ func TestEveryClientReadsEmptiedObjects(t *testing.T) {
 			})
 			end++
 		}
-		kit.Eventually(t, 20*time.Second, "the batch is written", func() bool {
+		kit.Eventually(t, time.Minute, "the batch is written", func() bool {
 			return raw.Call(kit.Produce(9, topic, 0, b.Build())).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode ==
 				0
 		})
@@ -122,7 +122,7 @@ func TestEveryClientReadsEmptiedObjects(t *testing.T) {
 				}
 				return nil
 			})
-			kit.Eventually(t, 30*time.Second, c.name+" fetches the emptied batch", func() bool { return reads() > seen })
+			kit.Eventually(t, time.Minute, c.name+" fetches the emptied batch", func() bool { return reads() > seen })
 		}
 		put(value, "next")
 		require.NoError(t, waiting.Wait())

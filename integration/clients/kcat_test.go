@@ -173,7 +173,7 @@ func TestKafkaProducerPerformance(t *testing.T) {
 	count := regexp.MustCompile(` count: (\d+) .* compresscodec: (\w+)`)
 	var part0 int
 	// The producer that asked for no answer may be ahead of the broker.
-	kit.Eventually(t, 20*time.Second, "all records are written", func() bool {
+	kit.Eventually(t, time.Minute, "all records are written", func() bool {
 		total, part0 = 0, 0
 		for p := range 2 {
 			for _, line := range dumpedBatches(t, s,

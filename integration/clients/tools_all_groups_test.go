@@ -140,7 +140,7 @@ func TestOldKafkaTools(t *testing.T) {
 	read := old("kafka.tools.ConsoleConsumer", "--topic", "t", "--group", "old", "--from-beginning",
 		"--max-messages", "4", "--timeout-ms", "20000")
 	require.Equal(t, []string{"a", "b", "c", "d"}, strings.Fields(read))
-	kit.Eventually(t, 20*time.Second, "its member has left", func() bool {
+	kit.Eventually(t, time.Minute, "its member has left", func() bool {
 		return slices.Contains(strings.Fields(groupTool(t, s, "--list", "--state", "empty")), "old")
 	})
 	listed := strings.Fields(groups("--list"))

@@ -296,7 +296,7 @@ func commit(t *testing.T, raw *kit.Raw, group string) {
 	topic := kmsg.NewOffsetCommitRequestTopic()
 	topic.Topic, topic.Partitions = "t", append(topic.Partitions, p)
 	req.Topics = append(req.Topics, topic)
-	kit.Eventually(t, 20*time.Second, "an offset is committed", func() bool {
+	kit.Eventually(t, time.Minute, "an offset is committed", func() bool {
 		raw.Call(find)
 		err := kerr.ErrorForCode(raw.Call(req).(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode)
 		require.True(t, err == nil || kerr.IsRetriable(err), "%v", err)

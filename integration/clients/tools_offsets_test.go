@@ -41,7 +41,7 @@ func TestKafkaOffsetsOverTwoTiers(t *testing.T) {
 			LogStartOffset, LocalStartOffset, RemoteEndOffset, LogEndOffset, PendingSegments int64
 		}
 	}
-	kit.Eventually(t, 20*time.Second, "sealed segments are in the tier alone", func() bool {
+	kit.Eventually(t, time.Minute, "sealed segments are in the tier alone", func() bool {
 		out, _, code := s.CLI("", "tier", "status", "tiered", "-o", "json", "--admin", s.Admin)
 		if code != 0 || json.Unmarshal([]byte(out), &status) != nil || len(status.Partitions) != 1 {
 			return false

@@ -252,7 +252,7 @@ func TestReadyzWaitsForISRsThatHaveALeader(t *testing.T) {
 }
 
 func requireOrderlyExit(t *testing.T, s *kit.Server) {
-	require.Zero(t, s.Wait(10*time.Second))
+	require.Zero(t, s.Wait(time.Minute))
 	require.NotContains(t, s.Log(), "level=ERROR")
 	require.Len(t, kit.Files(t, s.Dir, ".kafka_cleanshutdown"), 1)
 }

@@ -89,7 +89,7 @@ func TestKilledWhileCompacting(t *testing.T) {
 		if paused == "" {
 			<-moment
 		} else {
-			kit.Eventually(t, 30*time.Second, "the server is in the middle of a rewrite", func() bool {
+			kit.Eventually(t, time.Minute, "the server is in the middle of a rewrite", func() bool {
 				_, err := os.Stat(paused)
 				return err == nil
 			})

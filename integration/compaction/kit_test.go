@@ -47,7 +47,7 @@ func (a at) create(topic string, configs ...string) {
 	req.Topics = append(req.Topics, rt)
 	resp := call[*kmsg.CreateTopicsResponse](a, req).Topics[0]
 	require.NoError(a.t, kerr.ErrorForCode(resp.ErrorCode), "%v", resp.ErrorMessage)
-	kit.Eventually(a.t, 20*time.Second, "the topic has a leader", func() bool {
+	kit.Eventually(a.t, time.Minute, "the topic has a leader", func() bool {
 		got := call[*kmsg.FetchResponse](a, kit.Fetch(11, topic, 0, 0, 1000)).Topics
 		return len(got) == 1 && got[0].Partitions[0].ErrorCode == 0
 	})

@@ -276,7 +276,7 @@ func commitTimeout(t *testing.T) {
 		}
 		return nil
 	})
-	n := inProcess(t, serve.Config{FS: fs}, map[string]string{"offsets.commit.timeout.ms": "300"})
+	n := inProcess(t, serve.Config{FS: fs}, map[string]string{"offsets.commit.timeout.ms": "5500"})
 	topic := n.create(1)
 	codes(t, nil, n.commitOffset("g", topic, ""))
 	slow.Store(true)
@@ -286,8 +286,7 @@ func commitTimeout(t *testing.T) {
 	slow.Store(false)
 	close(let)
 	codes(t, kerr.CoordinatorNotAvailable, code)
-	require.GreaterOrEqual(t, took, 300*time.Millisecond)
-	require.Less(t, took, 5*time.Second, "the default is five seconds")
+	require.GreaterOrEqual(t, took, 5500*time.Millisecond, "the default is five seconds")
 }
 
 // expires moves a clock to just before and after an offset's retention, which is

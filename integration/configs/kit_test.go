@@ -23,9 +23,11 @@ import (
 func TestMain(m *testing.M) { kit.MainInMemory(m) }
 
 const (
-	ofTopic     = kmsg.ConfigResourceTypeTopic
-	ofBroker    = kmsg.ConfigResourceTypeBroker
-	waitTimeout = 15 * time.Second
+	ofTopic  = kmsg.ConfigResourceTypeTopic
+	ofBroker = kmsg.ConfigResourceTypeBroker
+	// waitTimeout is shorter than in other suites, because a row that shortens a timer must fail if the timer keeps its
+	// default. The shortest such default is 30 s.
+	waitTimeout = 25 * time.Second
 )
 
 // quick makes every timer of retention, tier and checkpoints short.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -199,8 +200,10 @@ func leaderBalance(t *testing.T) {
 
 // sessionTimeout needs a broker that falls silent.
 func sessionTimeout(t *testing.T) {
-	p := newPlane(t, map[string]string{"broker.session.timeout.ms": "300", "broker.heartbeat.interval.ms": "100"})
-	kit.Eventually(t, 5*time.Second, "a silent broker is fenced", func() bool { return p.isFenced(1) && p.isFenced(2) })
+	synctest.Test(t, func(t *testing.T) {
+		p := newPlane(t, map[string]string{"broker.session.timeout.ms": "300", "broker.heartbeat.interval.ms": "100"})
+		kit.Eventually(t, 5*time.Second, "a silent broker is fenced", func() bool { return p.isFenced(1) && p.isFenced(2) })
+	})
 }
 
 // controllerDouble counts heartbeats, or answers nothing.
@@ -239,19 +242,23 @@ func lifecycleOf(t *testing.T, c *controllerDouble, b config.Broker) *lifecycle.
 }
 
 func heartbeats(t *testing.T) {
-	var rare, often controllerDouble
-	lifecycleOf(t, &rare, parsed(t, map[string]string{"broker.heartbeat.interval.ms": "8000"}))
-	lifecycleOf(t, &often, parsed(t, map[string]string{"broker.heartbeat.interval.ms": "10"}))
-	kit.Eventually(t, waitTimeout, "heartbeats", func() bool { return often.heartbeats.Load() > 20 })
-	require.LessOrEqual(t, rare.heartbeats.Load(), int64(2))
+	synctest.Test(t, func(t *testing.T) {
+		var rare, often controllerDouble
+		lifecycleOf(t, &rare, parsed(t, map[string]string{"broker.heartbeat.interval.ms": "8000"}))
+		lifecycleOf(t, &often, parsed(t, map[string]string{"broker.heartbeat.interval.ms": "10"}))
+		kit.Eventually(t, waitTimeout, "heartbeats", func() bool { return often.heartbeats.Load() > 20 })
+		require.LessOrEqual(t, rare.heartbeats.Load(), int64(2))
+	})
 }
 
 func registration(t *testing.T) {
-	l := lifecycleOf(t, &controllerDouble{refuse: true},
-		parsed(t, map[string]string{"initial.broker.registration.timeout.ms": "100"}))
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-	defer cancel()
-	err := l.WaitPhase(ctx, lifecycle.Running)
-	require.Error(t, err)
-	require.NoError(t, ctx.Err(), "given up before")
+	synctest.Test(t, func(t *testing.T) {
+		l := lifecycleOf(t, &controllerDouble{refuse: true},
+			parsed(t, map[string]string{"initial.broker.registration.timeout.ms": "100"}))
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		err := l.WaitPhase(ctx, lifecycle.Running)
+		require.Error(t, err)
+		require.NoError(t, ctx.Err(), "given up before")
+	})
 }

@@ -123,7 +123,7 @@ func (b *bench) topicOf(partitions int32) string {
 	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, partitions, 1
 	req.Topics = append(req.Topics, topic)
 	require.Zero(b.t, b.conn.Call(req).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)
-	kit.Eventually(b.t, 20*time.Second, "the partition is led", func() bool {
+	kit.Eventually(b.t, time.Minute, "the partition is led", func() bool {
 		req := kmsg.NewPtrListOffsetsRequest()
 		req.Version, req.ReplicaID = 7, -1
 		topic := kmsg.NewListOffsetsRequestTopic()
@@ -337,7 +337,7 @@ func commit(offsets int) func(*bench, int) []kmsg.Request {
 		find.Version, find.CoordinatorKeys = 4, []string{"cost"}
 		b.conn.Call(find) // makes the topic that offsets are kept in
 		for i := range min(n, 100) {
-			kit.Eventually(b.t, 20*time.Second, "the group is served", func() bool {
+			kit.Eventually(b.t, time.Minute, "the group is served", func() bool {
 				return b.conn.Call(out[i]).(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode == 0
 			})
 		}

@@ -225,7 +225,7 @@ func TestDamagedFilesAreMadeAgain(t *testing.T) {
 			}
 			when := fmt.Sprintf("%d of %s %s, kill %v", done, pattern, how, kill)
 			s.Spawn()
-			require.NoError(t, s.AwaitReady(20*time.Second), "%s\n%s", when, s.Log())
+			require.NoError(t, s.AwaitReady(time.Minute), "%s\n%s", when, s.Log())
 			k.check(when)
 			k.work(20)
 			k.check(when + ", later")

@@ -75,7 +75,7 @@ func (l *commitLedger) check(t *testing.T, addr, when string) {
 	cl := groupClient(t, addr)
 	defer cl.Close()
 	adm := kadm.NewClient(cl)
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	low := l.ackedNow()
 	groups := map[string]bool{}

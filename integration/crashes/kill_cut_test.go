@@ -42,7 +42,7 @@ func TestALogCutBelowItsView(t *testing.T) {
 	require.Zero(t, s.Stop()) // the view is durable, and so is the log's end
 	cutGroups(t, s, 21)
 	s.Spawn()
-	kit.Eventually(t, 30*time.Second, "it says what to do, and serves what else there is", func() bool {
+	kit.Eventually(t, time.Minute, "it says what to do, and serves what else there is", func() bool {
 		return strings.Contains(s.Log(), "take the partition out of recovery-point-offset-checkpoint") &&
 			strings.Contains(s.Log(), "clients are served")
 	})
@@ -117,7 +117,7 @@ func requireNoCoordinator(t *testing.T, addr string) {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.RequestRetries(1), kgo.RetryTimeout(time.Second))
 	require.NoError(t, err)
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	_, err = kadm.NewClient(cl).FetchOffsets(ctx, "first")
 	require.Error(t, err)

@@ -233,7 +233,7 @@ func (c *crowd) check(when string) {
 		low[group] = *acked
 	}
 	c.mu.Unlock()
-	ctx, cancel := context.WithTimeout(c.t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
 	defer cancel()
 	for group, acked := range low {
 		offsets, err := adm.FetchOffsets(ctx, group)

@@ -73,7 +73,7 @@ func (l *ledger) run(ctx context.Context, t *testing.T, addr string) {
 			l.mu.Unlock()
 		})
 	}
-	flush, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	flush, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	if err := cl.Flush(flush); err != nil {
 		t.Errorf("flush: %v", err)
@@ -256,7 +256,7 @@ func hitStep(t *testing.T, s *kit.Server, r *rand.Rand, step string, round int, 
 	s.Spawn()
 	paused := func() bool { _, err := os.Stat(mark); return err == nil }
 	if step == "topic-deletion" {
-		require.NoError(t, s.AwaitReady(20*time.Second))
+		require.NoError(t, s.AwaitReady(time.Minute))
 		deleteATopic(t, s.Addr, fmt.Sprintf("doomed-%d", round), gone)
 	}
 	kit.Eventually(t, time.Minute, "the server pauses at step "+step, paused)
@@ -293,7 +293,7 @@ func awaitBucketEqualsCatalog(t *testing.T, s *kit.Server, tier string) {
 			t.Logf("bucket only: %v\ncatalog only: %v", minus(onDisk, catalog), minus(catalog, onDisk))
 		}
 	}()
-	kit.Eventually(t, 30*time.Second, "bucket and catalog agree", func() bool {
+	kit.Eventually(t, time.Minute, "bucket and catalog agree", func() bool {
 		onDisk, catalog = slices.Sorted(maps.Keys(kit.Files(t, tier, ".seg"))), catalogKeys(t, s)
 		return slices.Equal(onDisk, catalog)
 	})

@@ -204,7 +204,7 @@ func checkGroups(t *testing.T, i int, addr string, topic topicRef, was groupProm
 	cl := groupClient(t, addr)
 	defer cl.Close()
 	adm := kadm.NewClient(cl)
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	listed, err := adm.ListGroups(ctx)
 	require.NoError(t, err, "clone %d", i)

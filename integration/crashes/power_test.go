@@ -249,7 +249,7 @@ func watchCatalog(ctx context.Context, n *serve.Node, p *promises) {
 
 func checkMoment(t *testing.T, i int, fs *disktest.Crash, was promise) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	node, err := serve.Start(ctx, powerConfig(t, fs))
 	require.NoError(t, err, "clone %d starts", i)
@@ -287,7 +287,7 @@ func readFlushed(t *testing.T, i int, addr string, from, to int64) {
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"flushed": {0: kgo.NewOffset().At(from)}}))
 	require.NoError(t, err)
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	for next := from; next < to; {
 		fetches := cl.PollFetches(ctx)

@@ -171,7 +171,7 @@ func checkPlain(t *testing.T, i int, addr string, was promise) {
 	if was.stopped {
 		require.GreaterOrEqual(t, end.Offset, was.plain, "clone %d: an orderly stop loses nothing", i)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	for next := int64(0); next < end.Offset; {
 		fetches := cl.PollFetches(ctx)

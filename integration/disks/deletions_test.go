@@ -33,7 +33,7 @@ func TestDeletionsWhenNothingIsFree(t *testing.T) {
 	})
 	b.create("t", 1, map[string]string{"segment.bytes": fmt.Sprint(2 * mib)})
 	b.create("u", 1, map[string]string{"segment.bytes": fmt.Sprint(2 * mib)})
-	kit.Eventually(t, 20*time.Second, "the log directory has its reserve", func() bool {
+	kit.Eventually(t, time.Minute, "the log directory has its reserve", func() bool {
 		_, err := os.Stat(logs + "/ballast")
 		return err == nil
 	})
@@ -44,7 +44,7 @@ func TestDeletionsWhenNothingIsFree(t *testing.T) {
 	rest, err := os.OpenFile(filler, os.O_WRONLY|os.O_APPEND, 0)
 	require.NoError(t, err)
 	defer rest.Close()
-	kit.Eventually(t, 20*time.Second, "not a block is free", func() bool {
+	kit.Eventually(t, time.Minute, "not a block is free", func() bool {
 		for err == nil {
 			_, err = rest.Write(make([]byte, 512))
 		}
@@ -63,10 +63,10 @@ func TestDeletionsWhenNothingIsFree(t *testing.T) {
 	first := b.next["t"]
 	b.deleteRecords("t", int64(first/2))
 	b.readBack("t", 0, int64(first/2))
-	b.resumes("t", 20*time.Second, record)
+	b.resumes("t", record)
 
 	require.NoError(t, os.Remove(filler))
-	kit.Eventually(t, 20*time.Second, "the log directory has its reserve again", func() bool {
+	kit.Eventually(t, time.Minute, "the log directory has its reserve again", func() bool {
 		_, err := os.Stat(logs + "/ballast")
 		return err == nil
 	})

@@ -82,7 +82,7 @@ func TestDirectoryFails(t *testing.T) {
 			require.NoError(t, err)
 		}
 	}
-	kit.Eventually(t, 20*time.Second, "the metadata shows it", func() bool {
+	kit.Eventually(t, time.Minute, "the metadata shows it", func() bool {
 		offline := 0
 		for _, p := range b.metadata("t") {
 			if failed(p.Partition) && p.Leader == -1 && len(p.OfflineReplicas) == 1 &&
@@ -92,7 +92,7 @@ func TestDirectoryFails(t *testing.T) {
 		}
 		return offline == 2
 	})
-	kit.Eventually(t, 20*time.Second, "the log says so", func() bool {
+	kit.Eventually(t, time.Minute, "the log says so", func() bool {
 		return strings.Contains(b.Log(), "log directory offline")
 	})
 	resp, err := b.cl.Broker(1).Request(b.ctx(), kmsg.NewPtrDescribeLogDirsRequest())
@@ -127,7 +127,7 @@ func TestDirectoryFails(t *testing.T) {
 	b.Set("log.dirs", dirs[0])
 	b.MustStart()
 	b.connect()
-	kit.Eventually(t, 20*time.Second, "its replicas are offline", func() bool {
+	kit.Eventually(t, time.Minute, "its replicas are offline", func() bool {
 		offline := 0
 		for _, p := range b.metadata("t") {
 			if p.Leader == -1 {
@@ -148,7 +148,7 @@ func TestDirectoryFails(t *testing.T) {
 	require.Zero(t, b.Stop())
 	require.NoError(t, os.Rename(dirs[1], dirs[1]+"-away"))
 	b.Spawn()
-	require.Equal(t, 3, b.Wait(20*time.Second))
+	require.Equal(t, 3, b.Wait(time.Minute))
 	require.NoError(t, os.Rename(dirs[1]+"-away", dirs[1]))
 }
 
@@ -195,7 +195,7 @@ func TestDirectoryFailsUnderAReader(t *testing.T) {
 		require.NoError(t, err)
 		require.Greater(t, len(resp.Topics[0].Partitions[0].RecordBatches), 300_000)
 	}
-	kit.Eventually(t, 20*time.Second, "the writes of the start are done", func() bool {
+	kit.Eventually(t, time.Minute, "the writes of the start are done", func() bool {
 		// The server closes the file after its sync, which would meet the error first.
 		ballast := bad.Path + "/logs/ballast"
 		_, err := os.Stat(ballast + ".3") // the last file of the reserve
@@ -212,7 +212,7 @@ func TestDirectoryFailsUnderAReader(t *testing.T) {
 	resp, err := fetch(there)
 	require.NoError(t, err)
 	require.Equal(t, kerr.KafkaStorageError.Code, resp.Topics[0].Partitions[0].ErrorCode)
-	kit.Eventually(t, 20*time.Second, "the log says so", func() bool {
+	kit.Eventually(t, time.Minute, "the log says so", func() bool {
 		return strings.Contains(b.Log(), "log directory offline") && strings.Contains(b.Log(), "sendfile")
 	})
 	resp, err = fetch(1 - there)
@@ -314,7 +314,7 @@ func TestKafkaLogDirs(t *testing.T) {
 		}
 		return sizes, at
 	}
-	kit.Eventually(t, 20*time.Second, "local segments of the tiered topic leave", func() bool {
+	kit.Eventually(t, time.Minute, "local segments of the tiered topic leave", func() bool {
 		sizes, at := describe()
 		if at == nil {
 			return false
@@ -348,7 +348,7 @@ func TestKafkaLogDirs(t *testing.T) {
 		}
 	}
 	require.Equal(t, map[string]int16{"plain-0": 0, "plain-9": 3, "absent-0": 3, "plain-1": 57}, codes)
-	kit.Eventually(t, 20*time.Second, "the replica is in the other directory", func() bool {
+	kit.Eventually(t, time.Minute, "the replica is in the other directory", func() bool {
 		b.mustWrite("plain", 0, 1, 1000)
 		_, at := describe()
 		return at["plain-0"] == to

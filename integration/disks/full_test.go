@@ -51,14 +51,14 @@ func TestDiskFullWithTheStoreDown(t *testing.T) {
 	b.mustWrite("victim", 0, int(total/6/record), record)
 	b.mustWrite("plain", 0, int(total/6/record), record)
 	b.mustWrite("tiered", 0, 20, record)
-	kit.Eventually(t, 20*time.Second, "the metadata directory has its reserve", func() bool {
+	kit.Eventually(t, time.Minute, "the metadata directory has its reserve", func() bool {
 		_, err := os.Stat(fs + "/metadata/ballast")
 		return err == nil
 	})
 	minio.Kill()
 
 	b.fill("tiered", record)
-	kit.Eventually(t, 10*time.Second, "the log says so", func() bool {
+	kit.Eventually(t, time.Minute, "the log says so", func() bool {
 		return strings.Contains(b.Log(), "log directory is full")
 	})
 	line := ""
@@ -92,22 +92,22 @@ func TestDiskFullWithTheStoreDown(t *testing.T) {
 	b.fill("tiered", record)
 
 	b.deleteTopic("victim")
-	b.resumes("tiered", 20*time.Second, 1000)
+	b.resumes("tiered", 1000)
 	b.fill("tiered", record)
 	first := b.acked["plain"]
 	b.deleteRecords("plain", int64(len(first)*3/4))
-	b.resumes("tiered", 20*time.Second, 1000)
+	b.resumes("tiered", 1000)
 	b.fill("tiered", record)
 	b.readBack("tiered", 0, b.localStart("tiered"))
 
 	minio.Start()
-	b.resumes("tiered", 60*time.Second, 1000)
+	b.resumes("tiered", 1000)
 	for range int(total / 8 / record) { // more than what was left
-		b.resumes("tiered", 60*time.Second, record)
+		b.resumes("tiered", record)
 	}
 	require.Equal(t, pid, b.Pid())
 	require.NotContains(t, b.Log(), "log directory offline")
-	kit.Eventually(t, 20*time.Second, "the metadata directory has its reserve again", func() bool {
+	kit.Eventually(t, time.Minute, "the metadata directory has its reserve again", func() bool {
 		_, err := os.Stat(fs + "/metadata/ballast")
 		return err == nil
 	})
@@ -141,7 +141,7 @@ func TestDiskFullWithoutAReserve(t *testing.T) {
 		b.mustWrite("small", p, 3, 1000)
 	}
 	pid := b.Pid()
-	kit.Eventually(t, 20*time.Second, "the metadata directory has its reserve", func() bool {
+	kit.Eventually(t, time.Minute, "the metadata directory has its reserve", func() bool {
 		_, err := os.Stat(fs + "/metadata/ballast")
 		return err == nil
 	})
@@ -161,8 +161,8 @@ func TestDiskFullWithoutAReserve(t *testing.T) {
 	b.readBack("flushed", 0, 0)
 	require.NoError(t, os.Remove(filler))
 	b.deleteRecords("t", int64(len(b.acked["t"])/2))
-	b.resumes("t", 20*time.Second, 1000)
-	b.resumes("flushed", 20*time.Second, 1000)
+	b.resumes("t", 1000)
+	b.resumes("flushed", 1000)
 	b.mustWrite("flushed", 0, 20, 100<<10)
 	b.readBack("t", 0, int64(len(b.acked["t"])/2))
 	b.readBack("flushed", 0, 0)

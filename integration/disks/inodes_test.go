@@ -41,13 +41,13 @@ func TestOutOfInodes(t *testing.T) {
 	b := start(t, t.TempDir(), map[string]string{"log.dirs": filepath.Join(fs, "logs")})
 	b.create("t", 1, map[string]string{"internal.segment.bytes": "2000"})
 	b.mustWrite("t", 0, 20, 1500)
-	kit.Eventually(t, 20*time.Second, "the log directory has its reserve", func() bool {
+	kit.Eventually(t, time.Minute, "the log directory has its reserve", func() bool {
 		_, err := os.Stat(fs + "/logs/ballast.3")
 		return err == nil
 	})
 	takeAllInodes(t, fs)
 	b.fill("t", 1500)
-	kit.Eventually(t, 20*time.Second, "log and /readyz name the cause", func() bool {
+	kit.Eventually(t, time.Minute, "log and /readyz name the cause", func() bool {
 		code, body := b.Get("/readyz")
 		return code == 503 && strings.Contains(body, "out of inodes") && strings.Contains(b.Log(), "out of inodes")
 	})
@@ -56,7 +56,7 @@ func TestOutOfInodes(t *testing.T) {
 	require.NotContains(t, b.Log(), "has room again")
 
 	b.deleteRecords("t", 15)
-	b.resumes("t", 20*time.Second, 1500)
+	b.resumes("t", 1500)
 	b.readBack("t", 0, 15)
 	require.Equal(t, 1, strings.Count(b.Log(), "level=ERROR"), b.Log())
 	require.Zero(t, b.Stop())

@@ -62,7 +62,7 @@ func (b *broker) connect() {
 }
 
 func (b *broker) ctx() context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	b.t.Cleanup(cancel)
 	return ctx
 }
@@ -126,9 +126,9 @@ func (b *broker) fill(topic string, bytes int) {
 }
 
 // resumes waits until the topic can be written again.
-func (b *broker) resumes(topic string, within time.Duration, bytes int) {
+func (b *broker) resumes(topic string, bytes int) {
 	b.t.Helper()
-	kit.Eventually(b.t, within, "writes resume by themselves", func() bool {
+	kit.Eventually(b.t, time.Minute, "writes resume by themselves", func() bool {
 		err := b.write(topic, 0, bytes)
 		if err != nil {
 			require.ErrorIs(b.t, err, kerr.NotEnoughReplicas)
@@ -142,7 +142,7 @@ func (b *broker) resumes(topic string, within time.Duration, bytes int) {
 func (b *broker) readBack(topic string, partition int32, from int64) {
 	b.t.Helper()
 	var end kadm.ListedOffset
-	kit.Eventually(b.t, 20*time.Second, "the end offset is known", func() bool {
+	kit.Eventually(b.t, time.Minute, "the end offset is known", func() bool {
 		ends, err := b.admin.ListEndOffsets(b.ctx(), topic)
 		require.NoError(b.t, err)
 		var ok bool

@@ -36,7 +36,7 @@ func TestABrokerLivesWithinOneGiB(t *testing.T) {
 	}
 	survives := func(load string) {
 		require.True(t, b.Running(), load)
-		b.resumes("probe", time.Minute, 300_000)
+		b.resumes("probe", 300_000)
 		t.Logf("%s: the peak is %d MiB", load, kit.ProcessOf(t, b.Pid()).PeakResidentBytes/mib)
 	}
 

@@ -32,7 +32,7 @@ func TestMetadataDirectoryFails(t *testing.T) {
 	offsets.AddOffset("t", 0, 4, -1)
 	_, err = b.admin.CommitOffsets(b.ctx(), "g", offsets)
 	require.NoError(t, err, "the log has it; the view of it fails")
-	require.Equal(t, 1, b.Wait(20*time.Second))
+	require.Equal(t, 1, b.Wait(time.Minute))
 	require.Contains(t, b.Log(), "metadata store cannot go on")
 	bad.Repair()
 	b.MustStart()

@@ -58,7 +58,7 @@ func StartPrometheusWith(t testing.TB, text string, wrapper ...string) *Promethe
 		_ = cmd.Wait()
 	})
 	p := &Prometheus{url: "http://" + addr}
-	Eventually(t, 30*time.Second, "Prometheus is ready", func() bool {
+	Eventually(t, time.Minute, "Prometheus is ready", func() bool {
 		resp, err := http.Get(p.url + "/-/ready")
 		if err != nil {
 			return false

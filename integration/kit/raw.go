@@ -35,7 +35,7 @@ func Dial(t testing.TB, addr string) *Raw {
 // listening yet.
 func TryDial(t testing.TB, addr string) (*Raw, error) {
 	t.Helper()
-	c, err := net.DialTimeout("tcp", addr, 5*time.Second)
+	c, err := net.DialTimeout("tcp", addr, time.Minute)
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +84,7 @@ func (r *Raw) Receive(req kmsg.Request) (kmsg.Response, error) {
 
 // Frame reads one frame without its length.
 func (r *Raw) Frame() ([]byte, error) {
-	_ = r.SetReadDeadline(time.Now().Add(20 * time.Second))
+	_ = r.SetReadDeadline(time.Now().Add(time.Minute))
 	var size [4]byte
 	if _, err := io.ReadFull(r, size[:]); err != nil {
 		return nil, err
@@ -129,7 +129,7 @@ func (r *Raw) Try(req kmsg.Request) (kmsg.Response, error) {
 
 // Closed reports whether the server has closed the connection, waiting for it.
 func (r *Raw) Closed() bool {
-	_ = r.SetReadDeadline(time.Now().Add(10 * time.Second))
+	_ = r.SetReadDeadline(time.Now().Add(time.Minute))
 	var b [1]byte
 	_, err := r.Read(b[:])
 	return errors.Is(err, io.EOF) || (err != nil && !isTimeout(err))

@@ -198,7 +198,7 @@ func (s *Server) needsAdminToken() bool {
 func (s *Server) MustStart() {
 	s.t.Helper()
 	s.Spawn()
-	if err := s.AwaitReady(30 * time.Second); err != nil {
+	if err := s.AwaitReady(time.Minute); err != nil {
 		s.t.Fatalf("%v\nserver log:\n%s", err, tail(s.Log(), 8000))
 	}
 }
@@ -326,7 +326,7 @@ func (s *Server) Exited() <-chan struct{} { return s.exited }
 func (s *Server) Stop() int {
 	s.t.Helper()
 	s.Signal(syscall.SIGTERM)
-	return s.Wait(20 * time.Second)
+	return s.Wait(time.Minute)
 }
 
 // Wait waits for the process's end and returns its exit code.

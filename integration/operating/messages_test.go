@@ -37,7 +37,7 @@ func TestAFailedDirectoryNamesNoHiddenTopic(t *testing.T) {
 	require.NoError(t, os.Mkdir(files[0], 0o700))
 	s.MustStart()
 	var status string
-	kit.Eventually(t, 20*time.Second, "a partition is offline", func() bool {
+	kit.Eventually(t, time.Minute, "a partition is offline", func() bool {
 		status, _, _ = s.CLI("", "cluster", "status")
 		return strings.Contains(status, "\nshop-")
 	})
@@ -54,7 +54,7 @@ func TestAStartingBrokerLogsNothingAboutTLS(t *testing.T) {
 	t.Parallel()
 	d := newDesk(t, nil)
 	d.Node(1).Spawn() // it waits for the other voters
-	kit.Eventually(t, 30*time.Second, "the command explains the wait", func() bool {
+	kit.Eventually(t, time.Minute, "the command explains the wait", func() bool {
 		_, stderr, _ := kit.Run(kit.Binary(t), "cluster", "status", "-b", d.Addrs()[0])
 		return strings.Contains(stderr, "runs but serves no clients")
 	})
@@ -72,7 +72,7 @@ func TestTheFirstUploadBringsASnapshotWhoseLossIsNamed(t *testing.T) {
 	require.NotContains(t, status, "segment.ms=")
 	old.CLI("x\n", "produce", "t")
 	var snapshots []string
-	kit.Eventually(t, 20*time.Second, "a snapshot precedes the first regular one", func() bool {
+	kit.Eventually(t, time.Minute, "a snapshot precedes the first regular one", func() bool {
 		snapshots, _ = filepath.Glob(store + "/*/backup/*/cluster-*")
 		return len(snapshots) > 0
 	})

@@ -74,7 +74,7 @@ type running struct {
 // killed before the client library's own limits would end it.
 func (s shell) begins(args ...string) *running {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
 	s.t.Cleanup(cancel)
 	r := &running{Cmd: exec.CommandContext(ctx, kit.Binary(s.t), append(args, "-b", s.Addr, "--timeout", "4s")...)}
 	var err error

@@ -198,7 +198,7 @@ func TestCommandLine(t *testing.T) {
 	})
 	t.Run("the tier", func(t *testing.T) {
 		s := shell{server, t}
-		kit.Eventually(t, 10*time.Second, "b is remote", func() bool {
+		kit.Eventually(t, time.Minute, "b is remote", func() bool {
 			return len(lines(s.does("", "tier", "ls", "b", "--admin", s.Admin, "-o", "json"))) > 0
 		})
 		ls := keysOf(t, lines(s.does("", "tier", "ls", "b", "--admin", s.Admin, "-o", "json"))[0])
@@ -221,7 +221,7 @@ func TestCommandLine(t *testing.T) {
 		} {
 			require.Contains(t, p, k)
 		}
-		kit.Eventually(t, 10*time.Second, "topic list shows both sizes", func() bool {
+		kit.Eventually(t, time.Minute, "topic list shows both sizes", func() bool {
 			return regexp.MustCompile(`(?m)^b +1 +[1-9]\d* B +[1-9]\d* B `).MatchString(s.does("", "topic", "list", "--long"))
 		})
 		require.Equal(t, "deleted topic b\n", s.does("", "topic", "delete", "b", "--wait", "--admin", s.Admin))

@@ -197,7 +197,7 @@ func printedIsCommitted(s shell, topic, name string) {
 
 	s.feed(topic, 1, 100, 110)
 	r := s.reader(topic, "--group", name)
-	kit.Eventually(s.t, 20*time.Second, "what is new is printed", func() bool { return len(r.lines(s.t)) == 10 })
+	kit.Eventually(s.t, time.Minute, "what is new is printed", func() bool { return len(r.lines(s.t)) == 10 })
 	r.stop(s.t)
 	g = s.group(name)
 	require.Equal(s.t, int64(410), g.committed())
@@ -209,7 +209,7 @@ func twoMembers(s shell, topic, name string) {
 	s.does("", "topic", "create", topic, "--partitions", "4")
 	a, b := s.reader(topic, "--group", name), s.reader(topic, "--group", name)
 	var g group
-	kit.Eventually(s.t, 30*time.Second, "both have two partitions", func() bool {
+	kit.Eventually(s.t, time.Minute, "both have two partitions", func() bool {
 		_, _, code := s.CLI("", "group", "describe", name)
 		if code != 0 {
 			return false
@@ -220,14 +220,14 @@ func twoMembers(s shell, topic, name string) {
 			len(g.Members[1].Assignment) == 1 && len(g.Members[1].Assignment[0].Partitions) == 2
 	})
 	s.feed(topic, 4, 0, 50)
-	kit.Eventually(s.t, 20*time.Second, "everything is printed", func() bool {
+	kit.Eventually(s.t, time.Minute, "everything is printed", func() bool {
 		return len(a.lines(s.t))+len(b.lines(s.t)) >= 200
 	})
 	all := append(a.lines(s.t), b.lines(s.t)...)
 	slices.Sort(all)
 	require.Len(s.t, slices.Compact(all), 200)
 	require.Len(s.t, a.lines(s.t), 100, "each prints what is its own")
-	kit.Eventually(s.t, 20*time.Second, "everything is committed", func() bool { return s.group(name).TotalLag == 0 })
+	kit.Eventually(s.t, time.Minute, "everything is committed", func() bool { return s.group(name).TotalLag == 0 })
 
 	g = s.group(name)
 	require.Equal(s.t, "cooperative-sticky", g.Assignor)
@@ -532,7 +532,7 @@ func consumerProtocol(s shell, topic, name string) {
 			cl.Close()
 		}
 	}()
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	read := 0
 	for read < 10 {
@@ -560,7 +560,7 @@ func consumerProtocol(s shell, topic, name string) {
 
 	closed = true
 	cl.Close()
-	kit.Eventually(s.t, 20*time.Second, "the member has left", func() bool { return s.group(name).State == "Empty" })
+	kit.Eventually(s.t, time.Minute, "the member has left", func() bool { return s.group(name).State == "Empty" })
 	got, _ := s.plan(name, "--all-topics", "--shift-by", "-2", "--execute")
 	require.Equal(s.t, map[partition]int64{{topic, 0}: 3, {topic, 1}: 3}, got)
 	require.Len(s.t, lines(s.does("", "consume", topic, "--group", name, "--exit-at-end")), 4)
@@ -574,7 +574,7 @@ func groupMistakes(s shell, topic, name string) {
 		kgo.Balancers(kgo.RangeBalancer()))
 	require.NoError(s.t, err)
 	defer cl.Close()
-	kit.Eventually(s.t, 30*time.Second, "a member with another assignor is there", func() bool {
+	kit.Eventually(s.t, time.Minute, "a member with another assignor is there", func() bool {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		return cl.PollFetches(ctx).NumRecords() > 0
@@ -678,7 +678,7 @@ func TestMetricsOfGroups(t *testing.T) {
 	}
 	eventually := func(what string, cond func() bool) {
 		t.Helper()
-		kit.Eventually(t, 20*time.Second, what, cond)
+		kit.Eventually(t, time.Minute, what, cond)
 	}
 	require.Equal(t, [2]float64{7, 0}, lags("g"))
 	eventually("the lag has an age", func() bool { return s.Metric("strandline_group_lag_seconds", `group="g"`) > 0 })

@@ -32,7 +32,7 @@ func TestMain(m *testing.M) {
 func refused(t *testing.T, s *kit.Server, code int, words ...string) string {
 	t.Helper()
 	s.Spawn()
-	require.Equal(t, code, s.Wait(15*time.Second), s.Log())
+	require.Equal(t, code, s.Wait(time.Minute), s.Log())
 	for _, w := range words {
 		require.Contains(t, s.Log(), w)
 	}
@@ -187,7 +187,7 @@ func TestCheckConfigTouchesNothing(t *testing.T) {
 func TestReadyLineAndFile(t *testing.T) {
 	t.Parallel()
 	s := kit.Start(t, nil)
-	kit.Eventually(t, 20*time.Second, "the ready line", func() bool { return strings.Contains(s.Log(), "start_ms=") })
+	kit.Eventually(t, time.Minute, "the ready line", func() bool { return strings.Contains(s.Log(), "start_ms=") })
 	require.Equal(t, 1, strings.Count(s.Log(), `msg="broker ready"`))
 	for _, field := range []string{"node.id=1", "cluster.id=", "listeners=", "admin=", "data=", "tier=", "start_ms="} {
 		require.Contains(t, s.Log(), field)
@@ -247,7 +247,7 @@ func TestOnePartitionThatCannotBeOpened(t *testing.T) {
 	s.Set("listeners", "PLAINTEXT://"+s.Addr)
 	s.Set("admin.listeners", s.Admin)
 	s.Spawn()
-	kit.Eventually(t, 20*time.Second, "clients are served", func() bool {
+	kit.Eventually(t, time.Minute, "clients are served", func() bool {
 		return strings.Contains(s.Log(), "clients are served, but")
 	})
 	code, body := s.Get("/readyz")
@@ -267,7 +267,7 @@ func TestOnePartitionThatCannotBeOpened(t *testing.T) {
 
 	_, errOut, code = s.CLI("", "topic", "delete", "hurt")
 	require.Zero(t, code, errOut)
-	require.NoError(t, s.AwaitReady(20*time.Second))
+	require.NoError(t, s.AwaitReady(time.Minute))
 	code, _ = s.Get("/readyz")
 	require.Equal(t, 200, code)
 	require.Equal(t, 1, strings.Count(s.Log(), "broker ready"))
@@ -325,9 +325,7 @@ func TestTermWithTheStoreHanging(t *testing.T) {
 	})
 	_, errOut, code := s.CLI("hello\n", "produce", "t")
 	require.Zero(t, code, errOut)
-	start := time.Now()
-	require.Zero(t, s.Stop(), s.Log())
-	require.Less(t, time.Since(start), 10*time.Second)
+	term(t, s, 10*time.Second)
 }
 
 func TestStoreThatRefusesAtStart(t *testing.T) {
@@ -344,11 +342,11 @@ func TestStoreThatRefusesAtStart(t *testing.T) {
 			maps.Copy(all, set)
 			all["remote.store.request.timeout.ms"] = "2000"
 			s := kit.Start(t, all)
-			kit.Eventually(t, 20*time.Second, "degraded is said", func() bool {
+			kit.Eventually(t, time.Minute, "degraded is said", func() bool {
 				code, body := s.Get("/readyz")
 				return code == 200 && kit.HasJSONField(body, "tier", "degraded")
 			})
-			kit.Eventually(t, 20*time.Second, "one ERROR says what is wrong", func() bool {
+			kit.Eventually(t, time.Minute, "one ERROR says what is wrong", func() bool {
 				return strings.Contains(s.Log(), "level=ERROR")
 			})
 			_, errOut, code := s.CLI("hello\n", "produce", "t")

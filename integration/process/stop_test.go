@@ -99,7 +99,7 @@ func (w *writer) check(t *testing.T, s *kit.Server) {
 	require.NoError(t, err)
 	require.NoError(t, ends.Error())
 	end, _ := ends.Lookup(w.topic, 0)
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	found, next := map[string]int64{}, int64(0)
 	for next < end.Offset {
@@ -123,16 +123,17 @@ func (w *writer) check(t *testing.T, s *kit.Server) {
 	}
 }
 
-// term sends SIGTERM and expects a clean shutdown within 10 s.
-func term(t *testing.T, s *kit.Server) time.Duration {
+// term sends SIGTERM and expects a clean shutdown. Only the long form limits its time, because that runs on a calm
+// machine. integration/timers has the same limits on a fake clock.
+func term(t *testing.T, s *kit.Server, limit time.Duration) {
 	t.Helper()
 	began := time.Now()
 	s.Signal(syscall.SIGTERM)
-	require.Zero(t, s.Wait(15*time.Second), s.Log())
-	took := time.Since(began)
-	require.Less(t, took, 10*time.Second, s.Log())
+	require.Zero(t, s.Wait(time.Minute), s.Log())
+	if kit.AllCases() {
+		require.Less(t, time.Since(began), limit, s.Log())
+	}
 	require.FileExists(t, filepath.Join(s.Dir, "logs", ".kafka_cleanshutdown"), s.Log())
-	return took
 }
 
 // stuckReader asks for more than socket buffers hold and reads nothing of it,
@@ -143,7 +144,7 @@ func stuckReader(t *testing.T, s *kit.Server, topic string) {
 	for range 4 {
 		raw.Send(kit.Fetch(11, topic, 0, 0, 32<<20))
 	}
-	kit.Eventually(t, 20*time.Second, "an answer is on its way", func() bool {
+	kit.Eventually(t, time.Minute, "an answer is on its way", func() bool {
 		return s.Metric("strandline_fetch_bytes_total") > sent
 	})
 }
@@ -177,9 +178,9 @@ func TestTermUnderLoad(t *testing.T) {
 		polls = append(polls, raw)
 	}
 	for _, w := range writers {
-		kit.Eventually(t, 20*time.Second, "records are acknowledged", func() bool { return w.count() > 200 })
+		kit.Eventually(t, time.Minute, "records are acknowledged", func() bool { return w.count() > 200 })
 	}
-	require.Less(t, term(t, s), 5*time.Second, "nothing here takes long to stop\n%s", s.Log())
+	term(t, s, 5*time.Second) // nothing here takes long to stop
 	for _, raw := range polls {
 		if _, err := raw.Frame(); err == nil { // answered, and then closed
 			require.True(t, raw.Closed())
@@ -228,12 +229,12 @@ func TestTermDuringUploads(t *testing.T) {
 	})
 	w := newWriter(t, s, "away", 16<<10)
 	w.fill(t, 400)
-	kit.Eventually(t, 30*time.Second, "an upload is under way", func() bool { return slow.Load() > 0 })
-	term(t, s)
+	kit.Eventually(t, time.Minute, "an upload is under way", func() bool { return slow.Load() > 0 })
+	term(t, s, 10*time.Second)
 	proxy.Set(nil)
 	s.MustStart()
 	require.NotContains(t, s.Log(), scanned)
-	kit.Eventually(t, 20*time.Second, "what is sealed arrives", func() bool {
+	kit.Eventually(t, time.Minute, "what is sealed arrives", func() bool {
 		return s.Metric("strandline_remote_pending_bytes") == 0 && len(segKeys(m)) >= 4
 	})
 	w.check(t, s)
@@ -262,7 +263,7 @@ func TestTermDuringStart(t *testing.T) {
 		case <-s.Exited():
 		}
 		s.Signal(syscall.SIGTERM)
-		code := s.Wait(10 * time.Second)
+		code := s.Wait(time.Minute)
 		if code == -1 && s.Log() == "" {
 			return // the process was not yet there to hear it
 		}
@@ -302,15 +303,15 @@ func TestSecondStartWhileStopping(t *testing.T) {
 		s.Signal(syscall.SIGTERM)
 		second := kit.New(t, s.Dir, map[string]string{"ready.file": filepath.Join(t.TempDir(), "ready")})
 		second.Spawn()
-		if err := second.AwaitReady(30 * time.Second); err != nil {
-			require.Equal(t, 3, second.Wait(15*time.Second), second.Log())
+		if err := second.AwaitReady(time.Minute); err != nil {
+			require.Equal(t, 3, second.Wait(time.Minute), second.Log())
 			require.Contains(t, second.Log(), fmt.Sprint(s.Pid()))
 			require.Contains(t, second.Log(), s.Dir)
-			require.Zero(t, s.Wait(10*time.Second), s.Log())
+			require.Zero(t, s.Wait(time.Minute), s.Log())
 			s.MustStart()
 			continue
 		}
-		require.Zero(t, s.Wait(15*time.Second), s.Log())
+		require.Zero(t, s.Wait(time.Minute), s.Log())
 		require.NotContains(t, second.Log(), scanned)
 		s = second
 	}
@@ -326,7 +327,7 @@ func TestStopThatTakesLong(t *testing.T) {
 	w.fill(t, 40)
 	stuckReader(t, s, "big")
 	s.Signal(syscall.SIGTERM)
-	kit.Eventually(t, 20*time.Second, "it stops", func() bool { return strings.Contains(s.Log(), "msg=stopping") })
+	kit.Eventually(t, time.Minute, "it stops", func() bool { return strings.Contains(s.Log(), "msg=stopping") })
 	second := kit.New(t, s.Dir, map[string]string{"ready.file": filepath.Join(t.TempDir(), "ready")})
 	refused(t, second, 3, fmt.Sprint(s.Pid()), s.Dir)
 	select {
@@ -335,13 +336,13 @@ func TestStopThatTakesLong(t *testing.T) {
 	default:
 	}
 	s.Signal(syscall.SIGINT)
-	require.Equal(t, 130, s.Wait(5*time.Second), s.Log())
+	require.Equal(t, 130, s.Wait(time.Minute), s.Log())
 	require.NotContains(t, s.Log(), "msg=stopped", "the process did not wait for the stop to finish")
 	s.MustStart()
 	w.check(t, s)
 
 	stuckReader(t, s, "big")
-	term(t, s)
+	term(t, s, 10*time.Second)
 	s.MustStart()
 	require.NotContains(t, s.Log(), scanned)
 }
@@ -352,9 +353,9 @@ func TestAHangUpStopsTheServerInOrder(t *testing.T) {
 	newWriter(t, s, "big", 500<<10).fill(t, 40)
 	stuckReader(t, s, "big")
 	s.Signal(syscall.SIGHUP)
-	kit.Eventually(t, 20*time.Second, "it stops", func() bool { return strings.Contains(s.Log(), "msg=stopping") })
+	kit.Eventually(t, time.Minute, "it stops", func() bool { return strings.Contains(s.Log(), "msg=stopping") })
 	s.Signal(syscall.SIGHUP) // both the kernel and the shell of a closing terminal send one
-	require.Zero(t, s.Wait(15*time.Second), s.Log())
+	require.Zero(t, s.Wait(time.Minute), s.Log())
 
 	s.IgnoreHangUps()
 	s.MustStart()

@@ -68,7 +68,7 @@ func settled(t *testing.T, c *kit.Raw, topic string) {
 	t.Helper()
 	known := func() bool { return metadata(c, 12, false, topic).Topics[0].ErrorCode == 0 }
 	if reference() {
-		kit.Eventually(t, 20*time.Second, "the topic is known", known)
+		kit.Eventually(t, time.Minute, "the topic is known", known)
 	}
 	require.True(t, known())
 }
@@ -310,7 +310,7 @@ func madeAgain(t *testing.T, addr string) {
 		same(t, nil, out.ErrorCode, "at once, round %d", n)
 		id = out.TopicID
 		require.NotEqual(t, old, id)
-		kit.Eventually(t, 20*time.Second, "it can be written", func() bool {
+		kit.Eventually(t, time.Minute, "it can be written", func() bool {
 			return listOffset(c, 7, topic, 1, -1).ErrorCode == 0
 		})
 		require.Zero(t, end(t, c, topic, 1), "nothing of the old one is left")
@@ -365,11 +365,11 @@ func morePartitions(t *testing.T, addr string) {
 		same(t, nil, grow(c, version, true, topic, 6).ErrorCode)
 		require.Len(t, metadata(c, 12, false, topic).Topics[0].Partitions, 3, "only validated")
 		same(t, nil, grow(c, version, false, topic, 6).ErrorCode)
-		kit.Eventually(t, 20*time.Second, "there are more", func() bool {
+		kit.Eventually(t, time.Minute, "there are more", func() bool {
 			return len(metadata(c, 12, false, topic).Topics[0].Partitions) == 6
 		})
 		same(t, nil, grow(c, version, false, topic, 8, []int32{1}, []int32{1}).ErrorCode)
-		kit.Eventually(t, 20*time.Second, "the new ones can be written", func() bool {
+		kit.Eventually(t, time.Minute, "the new ones can be written", func() bool {
 			return send(c, 9, topic, id, 7, records("x")).ErrorCode == 0
 		})
 		require.Equal(t, id, metadata(c, 12, false, topic).Topics[0].TopicID)
@@ -379,7 +379,7 @@ func morePartitions(t *testing.T, addr string) {
 func consumersSeeNewPartitions(t *testing.T, addr string) {
 	c := kit.Dial(t, addr)
 	topic, _ := create(t, c, 1)
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	reader := client(t, addr, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.MetadataMinAge(50*time.Millisecond), kgo.MetadataMaxAge(100*time.Millisecond),

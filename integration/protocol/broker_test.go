@@ -89,7 +89,7 @@ func create(t *testing.T, c *kit.Raw, partitions int32, configs ...string) (name
 	out := createTopics(c, 7, false, newTopic(name, partitions, configs...))
 	require.Len(t, out, 1)
 	require.NoError(t, kerr.ErrorForCode(out[0].ErrorCode), "%v", out[0].ErrorMessage)
-	kit.Eventually(t, 20*time.Second, "every partition has offsets", func() bool {
+	kit.Eventually(t, time.Minute, "every partition has offsets", func() bool {
 		for p := range partitions {
 			if got := listOffset(c, 7, name, p, -1); got.ErrorCode != 0 {
 				return false

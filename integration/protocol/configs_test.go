@@ -106,7 +106,7 @@ func becomes(t *testing.T, c *kit.Raw, kind kmsg.ConfigResourceType, name, key, 
 		return got == want && from == source
 	}
 	if reference() {
-		kit.Eventually(t, 20*time.Second, key+" becomes "+want, is)
+		kit.Eventually(t, time.Minute, key+" becomes "+want, is)
 	}
 	got, from := value(c, kind, name, key)
 	require.Equal(t, want, got, key)

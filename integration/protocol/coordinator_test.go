@@ -41,7 +41,7 @@ func TestCoordinatorsAreListed(t *testing.T) {
 			for i := range 100 {
 				names = append(names, fmt.Sprint("group-", i))
 			}
-			kit.Eventually(t, 30*time.Second, "there is a coordinator", func() bool {
+			kit.Eventually(t, time.Minute, "there is a coordinator", func() bool {
 				return find(4, names[0]).Coordinators[0].ErrorCode == 0
 			})
 			listed := ask[*kmsg.MetadataResponse](c, &kmsg.MetadataRequest{Version: 12}).Brokers

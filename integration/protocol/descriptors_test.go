@@ -44,7 +44,7 @@ func TestOutOfFileDescriptors(t *testing.T) {
 	limit(before.Cur)
 	same(t, nil, send(c, 9, topic, id, 0, records(big)).ErrorCode, "at once")
 	for p := range int32(3) {
-		kit.Eventually(t, 20*time.Second, "a topic that was created meanwhile comes up", func() bool {
+		kit.Eventually(t, time.Minute, "a topic that was created meanwhile comes up", func() bool {
 			return send(c, 9, late, id, p, records("x")).ErrorCode == 0
 		})
 	}

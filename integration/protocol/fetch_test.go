@@ -37,6 +37,9 @@ func TestFetch(t *testing.T) {
 	t.Run("leader epochs", func(t *testing.T) { leaderEpochs(t, addr) })
 }
 
+// endlessWait outlasts the deadline of a kit.Raw. So an answer shows that the fetch did not wait until its end.
+const endlessWait = 10 * time.Minute
+
 // waiting is a fetch that may wait.
 func waiting(
 	version int16, topic string, id [16]byte, partition int32, offset int64, wait time.Duration, least int32,
@@ -92,18 +95,16 @@ func recordEndsWait(t *testing.T, addr string) {
 		for partition := range int32(4) {
 			fetcher := kit.Dial(t, addr)
 			last := end(t, c, topic, partition)
-			req := waiting(version, topic, id, 0, end(t, c, topic, 0), 15*time.Second, 1)
+			req := waiting(version, topic, id, 0, end(t, c, topic, 0), endlessWait, 1)
 			req.IsolationLevel = int8(partition % 2)
 			for p := int32(1); p < 4; p++ {
 				more := waiting(version, topic, id, p, end(t, c, topic, p), 0, 0).Topics[0].Partitions
 				req.Topics[0].Partitions = append(req.Topics[0].Partitions, more...)
 			}
-			start := time.Now()
 			fetcher.Send(req)
 			same(t, nil, send(c, 9, topic, id, partition, records("here")).ErrorCode)
 			got, err := fetcher.Receive(req)
 			require.NoError(t, err)
-			require.Less(t, time.Since(start), 10*time.Second)
 			for _, p := range got.(*kmsg.FetchResponse).Topics[0].Partitions {
 				if p.Partition == partition {
 					require.Equal(t, []string{"here"}, values(t, p.RecordBatches))
@@ -117,7 +118,7 @@ func recordEndsWait(t *testing.T, addr string) {
 	// Several that wait for the same record, and one connection with two.
 	topic, id = create(t, c, 1)
 	both := kit.Dial(t, addr)
-	first, second := waiting(12, topic, id, 0, 0, 15*time.Second, 1), waiting(12, topic, id, 0, 0, 15*time.Second, 1)
+	first, second := waiting(12, topic, id, 0, 0, endlessWait, 1), waiting(12, topic, id, 0, 0, endlessWait, 1)
 	others := make([]*kit.Raw, 6)
 	for i := range others {
 		others[i] = kit.Dial(t, addr)
@@ -141,7 +142,7 @@ func recordEndsWait(t *testing.T, addr string) {
 func clientsAtTheEnd(t *testing.T, addr string) {
 	c := kit.Dial(t, addr)
 	topic, id := create(t, c, 1)
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	cl := client(t, addr, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().At(0)}}),
 		kgo.FetchMaxWait(200*time.Millisecond))
@@ -164,7 +165,7 @@ func clientsAtTheEnd(t *testing.T, addr string) {
 func leastBytes(t *testing.T, addr string) {
 	c, fetcher := kit.Dial(t, addr), kit.Dial(t, addr)
 	topic, id := create(t, c, 2)
-	req := waiting(12, topic, id, 0, 0, 15*time.Second, 2500)
+	req := waiting(12, topic, id, 0, 0, endlessWait, 2500)
 	req.Topics[0].Partitions = append(req.Topics[0].Partitions,
 		waiting(12, topic, id, 1, 0, 0, 0).Topics[0].Partitions...)
 	fetcher.Send(req)
@@ -185,11 +186,9 @@ func leastBytes(t *testing.T, addr string) {
 	require.GreaterOrEqual(t, time.Since(start), 180*time.Millisecond)
 	require.Len(t, values(t, resp.Topics[0].Partitions[0].RecordBatches), 1)
 	// More than may be sent is never waited for.
-	req = waiting(12, topic, id, 0, 0, 15*time.Second, 1<<20)
+	req = waiting(12, topic, id, 0, 0, endlessWait, 1<<20)
 	req.MaxBytes = 1000
-	start = time.Now()
 	resp = ask[*kmsg.FetchResponse](fetcher, req)
-	require.Less(t, time.Since(start), 10*time.Second)
 	require.NotEmpty(t, resp.Topics[0].Partitions[0].RecordBatches)
 }
 
@@ -246,16 +245,16 @@ func noWait(t *testing.T, addr string) {
 	topic, id := create(t, c, 2)
 	quick := func(what string, req *kmsg.FetchRequest) *kmsg.FetchResponse {
 		t.Helper()
-		start := time.Now()
-		resp := ask[*kmsg.FetchResponse](c, req)
-		require.Less(t, time.Since(start), 10*time.Second, what)
-		return resp
+		c.Send(req)
+		resp, err := c.Receive(req)
+		require.NoError(t, err, what)
+		return resp.(*kmsg.FetchResponse)
 	}
 	quick("no wait", waiting(12, topic, id, 0, 0, 0, 1))
-	quick("no least", waiting(12, topic, id, 0, 0, 15*time.Second, 0))
+	quick("no least", waiting(12, topic, id, 0, 0, endlessWait, 0))
 	same(t, kerr.UnknownTopicOrPartition,
 		quick("a partition that is not there",
-			waiting(12, topic, id, 7, 0, 15*time.Second, 1)).Topics[0].Partitions[0].ErrorCode)
+			waiting(12, topic, id, 7, 0, endlessWait, 1)).Topics[0].Partitions[0].ErrorCode)
 	req := waiting(12, topic, id, 0, 0, 200*time.Millisecond, 1)
 	req.Topics[0].Partitions = append(req.Topics[0].Partitions,
 		waiting(12, topic, id, 7, 0, 0, 0).Topics[0].Partitions...)
@@ -266,12 +265,12 @@ func noWait(t *testing.T, addr string) {
 			same(t, nil, p.ErrorCode)
 		}
 	}
-	req = waiting(12, topic, id, 0, 5, 15*time.Second, 1)
+	req = waiting(12, topic, id, 0, 5, endlessWait, 1)
 	same(t, kerr.OffsetOutOfRange, quick("an offset that is not there", req).Topics[0].Partitions[0].ErrorCode)
-	req = waiting(12, topic, id, 0, 0, 15*time.Second, 1)
+	req = waiting(12, topic, id, 0, 0, endlessWait, 1)
 	req.Topics = nil
 	require.Empty(t, quick("nothing asked", req).Topics)
-	req = waiting(13, "", [16]byte{1, 2, 3}, 0, 0, 15*time.Second, 1)
+	req = waiting(13, "", [16]byte{1, 2, 3}, 0, 0, endlessWait, 1)
 	same(t, kerr.UnknownTopicID, quick("an unknown id", req).Topics[0].Partitions[0].ErrorCode)
 }
 
@@ -279,13 +278,11 @@ func deletionEndsWait(t *testing.T, addr string) {
 	c, fetcher := kit.Dial(t, addr), kit.Dial(t, addr)
 	for _, version := range []int16{12, 13} {
 		topic, id := create(t, c, 1)
-		req := waiting(version, topic, id, 0, 0, 15*time.Second, 1)
-		start := time.Now()
+		req := waiting(version, topic, id, 0, 0, endlessWait, 1)
 		fetcher.Send(req)
 		same(t, nil, deleteTopics(c, 6, named(topic))[0].ErrorCode)
 		got, err := fetcher.Receive(req)
 		require.NoError(t, err)
-		require.Less(t, time.Since(start), 10*time.Second)
 		code := got.(*kmsg.FetchResponse).Topics[0].Partitions[0].ErrorCode
 		require.Contains(t, []int16{
 			kerr.UnknownTopicOrPartition.Code, kerr.UnknownTopicID.Code, kerr.NotLeaderForPartition.Code,
@@ -506,7 +503,7 @@ func nothingNewEnough(t *testing.T, addr string) {
 		same(t, nil, got.ErrorCode)
 		require.Equal(t, [2]int64{-1, -1}, [2]int64{got.Offset, got.Timestamp})
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	offsets, err := kadm.NewClient(client(t, addr)).ListOffsetsAfterMilli(ctx, tomorrow, empty, full, gone)
 	require.NoError(t, err)

@@ -86,7 +86,7 @@ func TestHostileGroupRequests(t *testing.T) {
 
 // readRest reads a frame of which one byte of the size is there.
 func readRest(c *kit.Raw, size []byte) (int, error) {
-	_ = c.SetReadDeadline(time.Now().Add(20 * time.Second))
+	_ = c.SetReadDeadline(time.Now().Add(time.Minute))
 	n := 1
 	for need := 4; n < need; {
 		buf := make([]byte, min(need-n, 1<<16))

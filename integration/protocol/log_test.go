@@ -185,7 +185,7 @@ func TestLookupsInExpiredTopics(t *testing.T) {
 		fill(t, c, topic, id, p, 40, 10)
 	}
 	same(t, nil, alter(c, topic, set("retention.ms", "1")).ErrorCode)
-	kit.Eventually(t, 20*time.Second, "retention removes everything, what is written last included", func() bool {
+	kit.Eventually(t, time.Minute, "retention removes everything, what is written last included", func() bool {
 		return listOffset(c, 7, topic, 0, -2).Offset == 40 && listOffset(c, 7, topic, 1, -2).Offset == 40
 	})
 	for _, kill := range []bool{false, true} {

@@ -204,7 +204,7 @@ func TestProducerThatWasIdleForLong(t *testing.T) {
 	s := own(t, map[string]string{"producer.id.expiration.ms": "300", "producer.id.expiration.check.interval.ms": "100"})
 	c := kit.Dial(t, s.Addr)
 	topic, id := create(t, c, 1)
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	cl := client(t, s.Addr, kgo.DefaultProduceTopic(topic))
 	for range 7 {
@@ -282,13 +282,13 @@ func keysRequired(t *testing.T, addr string) {
 		same(t, want, rt.Partitions[0].ErrorCode)
 	}
 	same(t, nil, alter(c, plain, set("cleanup.policy", "compact")).ErrorCode)
-	kit.Eventually(t, 20*time.Second, "the new policy asks for keys", func() bool {
+	kit.Eventually(t, time.Minute, "the new policy asks for keys", func() bool {
 		return send(c, 9, plain, plainID, 0, keyed(recordbatch.None, "-")).ErrorCode == kerr.InvalidRecord.Code
 	})
 }
 
 func firstProduceCreates(t *testing.T, addr string) {
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	c := kit.Dial(t, addr)
 	one := func(t *testing.T, topic string) {
@@ -352,7 +352,7 @@ for topic in sys.argv[2:]:
 		for i := range names {
 			names[i] = fresh("auto")
 		}
-		kit.Eventually(t, 20*time.Second, "all have a leader", func() bool {
+		kit.Eventually(t, time.Minute, "all have a leader", func() bool {
 			ready := 0
 			for _, m := range metadata(c, 12, true, names...).Topics {
 				require.Contains(t, []int16{0, kerr.LeaderNotAvailable.Code}, m.ErrorCode, "only what clients try again")
@@ -366,7 +366,7 @@ for topic in sys.argv[2:]:
 	t.Run("versions without the choice", func(t *testing.T) {
 		for version := range int16(4) {
 			topic := fresh("auto")
-			kit.Eventually(t, 20*time.Second, "it is created", func() bool {
+			kit.Eventually(t, time.Minute, "it is created", func() bool {
 				return metadata(c, version, false, topic).Topics[0].ErrorCode == 0
 			})
 		}
@@ -407,11 +407,11 @@ func neverCreated(t *testing.T, addr string) {
 	if len(longest) > 249 {
 		longest = longest[:249]
 	}
-	kit.Eventually(t, 20*time.Second, "a long name is created", func() bool {
+	kit.Eventually(t, time.Minute, "a long name is created", func() bool {
 		return metadata(c, 9, true, longest).Topics[0].ErrorCode == 0
 	})
 	dot := fresh("a.b")
-	kit.Eventually(t, 20*time.Second, "a name with a dot is created", func() bool {
+	kit.Eventually(t, time.Minute, "a name with a dot is created", func() bool {
 		return metadata(c, 9, true, dot).Topics[0].ErrorCode == 0
 	})
 }
@@ -430,7 +430,7 @@ func internalTopics(t *testing.T, addr string) {
 		require.Empty(t, metadata(c, 12, false, name).Topics[0].Partitions)
 		same(t, nil, createTopics(c, 7, false, newTopic(name, 1))[0].ErrorCode)
 	}
-	kit.Eventually(t, 20*time.Second, "the topic can be read", func() bool {
+	kit.Eventually(t, time.Minute, "the topic can be read", func() bool {
 		return listOffset(c, 7, name, 0, -1).ErrorCode == 0
 	})
 	for version := int16(3); version <= 12; version++ {
@@ -485,7 +485,7 @@ func messageBytesLive(t *testing.T, addr string) {
 	produce := func(n int) int16 { return send(c, 9, topic, id, 0, records(string(make([]byte, n)))).ErrorCode }
 	until := func(what string, n int, want int16) {
 		t.Helper()
-		kit.Eventually(t, 20*time.Second, what, func() bool { return produce(n) == want })
+		kit.Eventually(t, time.Minute, what, func() bool { return produce(n) == want })
 	}
 	same(t, nil, produce(10_000))
 	same(t, kerr.MessageTooLarge, produce(1_100_000))
@@ -556,7 +556,7 @@ func logAppendTime(t *testing.T, addr string) {
 	}
 	require.Zero(t, listOffset(c, 7, topic, 0, 3).Offset)
 	same(t, nil, alter(c, topic, set("message.timestamp.type", "CreateTime")).ErrorCode)
-	kit.Eventually(t, 20*time.Second, "create time is kept", func() bool {
+	kit.Eventually(t, time.Minute, "create time is kept", func() bool {
 		return send(c, 9, topic, id, 0, stamped(recordbatch.None, time.Now().UnixMilli())).LogAppendTime == -1
 	})
 }
@@ -610,7 +610,7 @@ func TestMoreInSyncReplicasThanReplicas(t *testing.T) {
 	c = kit.Dial(t, s.Addr)
 	same(t, nil, send(c, 9, topic, id, 0, records("x")).ErrorCode)
 	require.EqualValues(t, 2, end(t, c, topic, 0))
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	require.NoError(t,
 		client(t, s.Addr, kgo.DefaultProduceTopic(higher)).ProduceSync(ctx, &kgo.Record{Value: []byte("x")}).FirstErr())

@@ -99,7 +99,7 @@ func madeAgainUnder(t *testing.T, start func(addr, topic string) *kit.Talk) {
 		out := createTopics(c, 7, false, newTopic(topic, 1))[0]
 		require.Contains(t, []int16{0, kerr.TopicAlreadyExists.Code}, out.ErrorCode)
 		newID := id
-		kit.Eventually(t, 20*time.Second, "the new one is known and can be written", func() bool {
+		kit.Eventually(t, time.Minute, "the new one is known and can be written", func() bool {
 			got := metadata(c, 12, false, topic).Topics[0]
 			newID = got.TopicID
 			return got.ErrorCode == 0 && newID != id && listOffset(c, 7, topic, 0, -1).ErrorCode == 0

@@ -92,7 +92,7 @@ func (tr *transcript) theTopic(shown string, partitions int32) (string, [16]byte
 	name := tr.named(shown)
 	out := createTopics(tr.c, 7, false, newTopic(name, partitions, "retention.ms=-1"))
 	same(tr.t, nil, out[0].ErrorCode)
-	kit.Eventually(tr.t, 20*time.Second, "every partition has offsets", func() bool {
+	kit.Eventually(tr.t, time.Minute, "every partition has offsets", func() bool {
 		return !slices.ContainsFunc(listOffsets(tr.c, name, partitions),
 			func(p kmsg.ListOffsetsResponseTopicPartition) bool { return p.ErrorCode != 0 })
 	})

@@ -62,7 +62,7 @@ func (tr *transcript) compacted(configs ...string) string {
 	name := tr.named("compacted")
 	out := createTopics(tr.c, 7, false, newTopic(name, 1, append(configs, fmt.Sprint("segment.ms=", 1000*tickMs))...))
 	same(tr.t, nil, out[0].ErrorCode)
-	kit.Eventually(tr.t, 20*time.Second, "it has offsets", func() bool {
+	kit.Eventually(tr.t, time.Minute, "it has offsets", func() bool {
 		return listOffsets(tr.c, name, 1)[0].ErrorCode == 0
 	})
 	return name

@@ -70,7 +70,7 @@ func (tr *transcript) until(
 ) *kmsg.ConsumerGroupHeartbeatResponse {
 	tr.t.Helper()
 	var resp *kmsg.ConsumerGroupHeartbeatResponse
-	kit.Eventually(tr.t, 20*time.Second, what, func() bool {
+	kit.Eventually(tr.t, time.Minute, what, func() bool {
 		resp = ask[*kmsg.ConsumerGroupHeartbeatResponse](tr.c, req)
 		n := 0
 		if resp.Assignment != nil {
@@ -104,7 +104,7 @@ func assigning(group string, r *kmsg.JoinGroupResponse, topic, member string) *k
 func (tr *transcript) read(shown string, partitions int32) (string, [16]byte) {
 	name, id := tr.theTopic(shown, partitions)
 	group := tr.group()
-	kit.Eventually(tr.t, 20*time.Second, "the coordinator knows the topic", func() bool {
+	kit.Eventually(tr.t, time.Minute, "the coordinator knows the topic", func() bool {
 		resp := ask[*kmsg.ConsumerGroupHeartbeatResponse](tr.c, hello(group, "m", nil, name))
 		return resp.Assignment != nil && len(resp.Assignment.Topics) == 1
 	})
@@ -320,7 +320,7 @@ var reportedOfConsumers = []reported{
 		s.note("more: %d", ask[*kmsg.CreatePartitionsResponse](s.c, more).Topics[0].ErrorCode)
 		got = s.until("a", 4, still(id, "a", got.MemberEpoch, nil))
 		s.note("deleted: %d", deleteTopics(s.c, 6, byID(out[0].TopicID))[0].ErrorCode)
-		kit.Eventually(s.t, 20*time.Second, "it is gone", func() bool {
+		kit.Eventually(s.t, time.Minute, "it is gone", func() bool {
 			resp := ask[*kmsg.ConsumerGroupHeartbeatResponse](s.c,
 				still(id, "a", got.MemberEpoch, owning(out[0].TopicID, 0, 1, 2, 3)))
 			return resp.Assignment != nil && len(resp.Assignment.Topics) == 0

@@ -729,7 +729,7 @@ var reportedOfGroups = []reported{
 		s.theGroup("ready")
 		names := []string{" ", "a\x00b", "\x01", "ünï\u2028", string(make([]byte, 300)), long('x', 32766), long('y', 32767)}
 		for i, id := range names {
-			kit.Eventually(s.t, 20*time.Second, "the coordinator is ready", func() bool {
+			kit.Eventually(s.t, time.Minute, "the coordinator is ready", func() bool {
 				return s.offsets(id).ErrorCode == 0
 			})
 			s.note("name %d", i)
@@ -754,7 +754,7 @@ var reportedOfGroups = []reported{
 	{name: "no group id", from: "KAFKA-15909, mockforge #187", play: func(s *transcript) {
 		topic, tid := s.theTopic("topic", 1)
 		s.theGroup("ready")
-		kit.Eventually(s.t, 20*time.Second, "the coordinator is ready", func() bool { return s.offsets("").ErrorCode == 0 })
+		kit.Eventually(s.t, time.Minute, "the coordinator is ready", func() bool { return s.offsets("").ErrorCode == 0 })
 		s.tell("join", joinReq("", "", func(r *kmsg.JoinGroupRequest) { r.Version = 9 }))
 		s.tell("sync", &kmsg.SyncGroupRequest{Version: 3, MemberID: "m"})
 		s.beat("beat", "", "m", 1)

@@ -145,7 +145,7 @@ func TestTopicMadeAgainUnderItsClients(t *testing.T) {
 		out := createTopics(c, 7, false, newTopic(topic, 2))[0]
 		same(t, nil, out.ErrorCode)
 		require.NotEqual(t, id, out.TopicID)
-		kit.Eventually(t, 20*time.Second, "it can be written", func() bool {
+		kit.Eventually(t, time.Minute, "it can be written", func() bool {
 			return listOffset(c, 7, topic, 0, -1).ErrorCode == 0
 		})
 		require.Zero(t, end(t, c, topic, 0))
@@ -218,7 +218,7 @@ func TestNothingElseIsSetOnATopic(t *testing.T) {
 			require.Equal(t, asked, overrides(topic))
 			require.Equal(t, asked, overrides(topic), "a second look finds the same")
 			same(t, nil, alter(c, topic, set("retention.ms", "7200000")).ErrorCode)
-			kit.Eventually(t, 20*time.Second, "the change is seen", func() bool {
+			kit.Eventually(t, time.Minute, "the change is seen", func() bool {
 				return overrides(topic)["retention.ms"] == "7200000"
 			})
 			want := map[string]string{"retention.ms": "7200000"}

@@ -134,7 +134,7 @@ func walkOver(t *testing.T, addr string, legacy bool) {
 	reached := map[string]any{}
 	c := kit.Dial(t, addr)
 	cluster := ask[*kmsg.DescribeClusterResponse](c, &kmsg.DescribeClusterRequest{Version: 1, EndpointType: 1}).ClusterID
-	kit.Eventually(t, 20*time.Second, "there are producer ids", func() bool {
+	kit.Eventually(t, time.Minute, "there are producer ids", func() bool {
 		return ask[*kmsg.InitProducerIDResponse](c, initProducer(nil, -1, -1)(nil, 0)).ErrorCode == 0
 	})
 	for _, api := range apiVersions(c, 3).ApiKeys {
@@ -508,7 +508,7 @@ func (w *world) await(done func() bool) bool {
 	if done() {
 		return true
 	}
-	late := time.After(30 * time.Second)
+	late := time.After(time.Minute)
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for {

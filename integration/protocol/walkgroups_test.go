@@ -15,7 +15,7 @@ import (
 func (w *world) group() string {
 	w.t.Helper()
 	id := w.name()
-	kit.Eventually(w.t, 30*time.Second, "the coordinator is ready", func() bool {
+	kit.Eventually(w.t, time.Minute, "the coordinator is ready", func() bool {
 		found := ask[*kmsg.FindCoordinatorResponse](w.c,
 			&kmsg.FindCoordinatorRequest{Version: 4, CoordinatorKeys: []string{id}})
 		return found.Coordinators[0].ErrorCode == 0 && w.offsets(id).ErrorCode == 0

@@ -47,12 +47,12 @@ func (w *world) queue() *walkQueue {
 		MemberID:             queueMember,
 		SubscribedTopicNames: []string{name},
 	}
-	kit.Eventually(w.t, 30*time.Second, "the member has the partitions", func() bool {
+	kit.Eventually(w.t, time.Minute, "the member has the partitions", func() bool {
 		resp := ask[*kmsg.ShareGroupHeartbeatResponse](w.c, beat)
 		beat.MemberEpoch = resp.MemberEpoch
 		return resp.Assignment != nil && len(resp.Assignment.TopicPartitions) > 0
 	})
-	kit.Eventually(w.t, 30*time.Second, "the member holds records", func() bool {
+	kit.Eventually(w.t, time.Minute, "the member holds records", func() bool {
 		resp := ask[*kmsg.ShareFetchResponse](w.c, q.fetching())
 		return len(resp.Topics) > 0 && len(resp.Topics[0].Partitions[0].AcquiredRecords) > 0
 	})

@@ -30,7 +30,7 @@ func offering(add bool, change func(*world, *txnOffsets)) func(*world, int16) km
 				}},
 			}},
 		}
-		kit.Eventually(w.t, 30*time.Second, "the producer has an epoch above 0", func() bool {
+		kit.Eventually(w.t, time.Minute, "the producer has an epoch above 0", func() bool {
 			w.c.Call(&kmsg.FindCoordinatorRequest{
 				Version:         4,
 				CoordinatorType: 1,

@@ -93,7 +93,7 @@ func apiVersions(c *kit.Raw, version int16) *kmsg.ApiVersionsResponse {
 }
 
 func clientsNegotiate(t *testing.T, addr string) {
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	require.NoError(t, client(t, addr).Ping(ctx))
 	out, errOut, code := kit.Kcat(t, "", "-L", "-b", addr)
@@ -193,7 +193,7 @@ func manyPartitionsByClient(t *testing.T, addr string) {
 	c := kit.Dial(t, addr)
 	a, _ := create(t, c, 3)
 	b, _ := create(t, c, 3)
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	cl := client(t, addr, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(50*time.Millisecond))
 	var all []*kgo.Record

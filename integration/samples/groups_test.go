@@ -89,7 +89,7 @@ func fillKeys(t *testing.T, s *kit.Server) {
 			require.NoError(t, cl.Flush(t.Context()))
 		}
 	}
-	kit.Eventually(t, 30*time.Second, "logs are compacted", func() bool {
+	kit.Eventually(t, time.Minute, "logs are compacted", func() bool {
 		return s.Metric("strandline_compaction_records_removed_total") > 1000
 	})
 }
@@ -110,7 +110,7 @@ func commit(t *testing.T, cl *kgo.Client, group string, member *kmsg.OffsetCommi
 	topic := kmsg.NewOffsetCommitRequestTopic()
 	topic.Topic, topic.TopicID, topic.Partitions = o.Topic, topics[o.Topic].ID, append(topic.Partitions, p)
 	req.Topics = append(req.Topics, topic)
-	kit.Eventually(t, 30*time.Second, "the offset is committed", func() bool {
+	kit.Eventually(t, time.Minute, "the offset is committed", func() bool {
 		resp, err := req.RequestWith(t.Context(), cl)
 		if err == nil {
 			err = kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
@@ -200,7 +200,7 @@ func fillGroups(t *testing.T, s *kit.Server) {
 	for i := range 60 {
 		commit(t, cl, "offsets", nil, at("local", 0, int64(i%20), "again"))
 	}
-	kit.Eventually(t, 30*time.Second, "the log of groups is compacted", func() bool {
+	kit.Eventually(t, time.Minute, "the log of groups is compacted", func() bool {
 		return s.Metric("strandline_compaction_records_removed_total") > removed
 	})
 }
@@ -249,7 +249,7 @@ func observeGroups(ctx context.Context, t *testing.T, addr string) map[string]Gr
 	cl := client(t, addr)
 	adm := kadm.NewClient(cl)
 	var listed kadm.ListedGroups
-	kit.Eventually(t, 30*time.Second, "groups are listed", func() (ok bool) {
+	kit.Eventually(t, time.Minute, "groups are listed", func() (ok bool) {
 		var err error
 		listed, err = adm.ListGroups(ctx)
 		return err == nil

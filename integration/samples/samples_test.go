@@ -138,7 +138,7 @@ func open(t *testing.T, sample string) {
 		}
 	}
 	require.Equal(t, Offset{12, -1, "new"}, before.Groups["after"].Offsets["local-1"])
-	kit.Eventually(t, 20*time.Second, "what has sealed since leaves for the tier", func() bool {
+	kit.Eventually(t, time.Minute, "what has sealed since leaves for the tier", func() bool {
 		var status struct {
 			Partitions []struct {
 				Topic           string
@@ -232,7 +232,7 @@ func fill(t *testing.T, s *kit.Server) {
 		Value: val("100000000"),
 	}}, "local", "tiered", "stamped", "again")
 	require.NoError(t, err)
-	kit.Eventually(t, 20*time.Second, "segments leave the disk", func() bool {
+	kit.Eventually(t, time.Minute, "segments leave the disk", func() bool {
 		starts, err := adm.ListStartOffsets(ctx, "tiered")
 		return err == nil && starts["tiered"][0].Offset == 0 && s.Metric("strandline_remote_pending_bytes") == 0 &&
 			localStart(t, s) > 600

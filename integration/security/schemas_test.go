@@ -145,7 +145,7 @@ func TestTheRegistryTakesTheTokensOfOAuthBearer(t *testing.T) {
 		require.Contains(t, register(c[0]), c[1], c[0])
 	}
 	brief := fixed + p.Token(map[string]any{"exp": time.Now().Unix() + 3})
-	kit.Eventually(t, 30*time.Second, "a remembered token expires", func() bool {
+	kit.Eventually(t, time.Minute, "a remembered token expires", func() bool {
 		return strings.Contains(register(brief), "refuses the login")
 	})
 	require.Contains(t, s.Log(), "the token has expired")

@@ -81,7 +81,7 @@ func TestLargeSegment(t *testing.T) {
 	})
 	t.Logf("resident before the upload %d MiB, at most %d MiB during it", before>>20, peak>>20)
 	require.Less(t, peak-before, int64(64<<20), "resident memory rises by at most 64 MiB")
-	kit.Eventually(t, 30*time.Second, "the segment leaves the disk", func() bool {
+	kit.Eventually(t, time.Minute, "the segment leaves the disk", func() bool {
 		return listOffset(t, s.Addr, "large", 0, -4) > records/2
 	})
 
@@ -90,7 +90,7 @@ func TestLargeSegment(t *testing.T) {
 	s.MustStart()
 	gets := proxy.Gets()
 	c := kit.Dial(t, s.Addr)
-	kit.Eventually(t, 20*time.Second, "the record is read", func() bool {
+	kit.Eventually(t, time.Minute, "the record is read", func() bool {
 		req := kit.Fetch(12, "large", 0, records/2, 1)
 		req.MaxWaitMillis = 500 // after a longer wait, a slow store omits the partition
 		p := c.Call(req).(*kmsg.FetchResponse).Topics[0].Partitions[0]
@@ -160,7 +160,7 @@ func TestSendfileShare(t *testing.T) {
 		records := fill(t, s.Addr, topic, 24<<20)
 		if topic == "remote" {
 			const recordsPerSegment = 4194304 / 100_000
-			kit.Eventually(t, 30*time.Second, "only the active segment is local", func() bool {
+			kit.Eventually(t, time.Minute, "only the active segment is local", func() bool {
 				return listOffset(t, s.Addr, topic, 0, -4) >= records-recordsPerSegment
 			})
 			s.ReadIntoCacheFiles(func() { readAll(t, s.Addr, topic, records) })

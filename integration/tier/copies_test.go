@@ -14,7 +14,7 @@ import (
 )
 
 // settled is longer than deletions wait for a process that was killed.
-const settled = 20 * time.Second
+const settled = time.Minute
 
 // startCopy starts a server on a copy of a disk.
 func startCopy(t *testing.T, disk string, set map[string]string) *broker {

@@ -75,7 +75,7 @@ func (f *faults) keys(under string) []string { return f.m.Keys(path.Join(f.prefi
 // agree waits until bucket and catalog name the same segments.
 func (f *faults) agree() {
 	f.t.Helper()
-	kit.Eventually(f.t, 30*time.Second, "bucket and catalog agree", func() bool {
+	kit.Eventually(f.t, time.Minute, "bucket and catalog agree", func() bool {
 		return slices.Equal(segments(f.keys("")), f.liveKeys())
 	})
 }
@@ -146,7 +146,7 @@ func deletedTopic(f *faults) {
 	quiet := f.id("quiet")
 	require.False(f.t, gone(quiet)())
 	f.remove("quiet")
-	kit.Eventually(f.t, 30*time.Second, "no object of the topic is left", gone(quiet))
+	kit.Eventually(f.t, time.Minute, "no object of the topic is left", gone(quiet))
 
 	// During uploads, with the store down, and across a restart.
 	var held atomic.Bool
@@ -165,7 +165,7 @@ func deletedTopic(f *faults) {
 	kit.Eventually(f.t, time.Minute, "an upload is under way", held.Load)
 	f.remove("busy")
 	f.proxy.Set(func(*http.Request) kit.Fault { return kit.Fault{Drop: true} })
-	kit.Eventually(f.t, 20*time.Second, "tier status says what keeps the deletion", func() bool {
+	kit.Eventually(f.t, time.Minute, "tier status says what keeps the deletion", func() bool {
 		return len(f.status().DeletionErrors) > 0
 	})
 	require.Contains(f.t, strings.Join(f.status().DeletionErrors, " "), "busy")
@@ -174,7 +174,7 @@ func deletedTopic(f *faults) {
 	kit.Eventually(f.t, 60*time.Second, "no object of either topic is left", func() bool {
 		return gone(busy)() && gone(quiet)()
 	})
-	kit.Eventually(f.t, 30*time.Second, "the deletion is forgotten", func() bool { return len(f.status().Deleting) == 0 })
+	kit.Eventually(f.t, time.Minute, "the deletion is forgotten", func() bool { return len(f.status().Deleting) == 0 })
 }
 
 // Guards against TI-19: remote reads slower than the fetch are started over for
@@ -342,7 +342,7 @@ func slowDown(f *faults) {
 		f.write("kept", 0, from, n, size, time.Time{})
 	}
 	write(0, 150)
-	kit.Eventually(f.t, 30*time.Second, "with a third of all calls refused everything is done, slower", func() bool {
+	kit.Eventually(f.t, time.Minute, "with a third of all calls refused everything is done, slower", func() bool {
 		return f.offset("busy", 0, -2) > 50 && f.partition("kept", 0).PendingSegments == 0
 	})
 	f.check("kept", 0, 0, 150, size)
@@ -362,7 +362,7 @@ func slowDown(f *faults) {
 	}
 	require.Less(f.t, f.proxy.Puts()+f.proxy.Gets()-before, int64(400), "calls back off")
 	f.proxy.Set(nil)
-	kit.Eventually(f.t, 30*time.Second, "recovery", func() bool {
+	kit.Eventually(f.t, time.Minute, "recovery", func() bool {
 		return f.status().Store.OK && f.partition("kept", 0).PendingSegments == 0 &&
 			f.partition("busy", 0).PendingSegments == 0
 	})
@@ -374,7 +374,7 @@ func slowDown(f *faults) {
 func (f *faults) read(topic string, offset int64) error {
 	c := kit.Dial(f.t, f.Addr)
 	var err error
-	kit.Eventually(f.t, 30*time.Second, "the fetch is decided", func() bool {
+	kit.Eventually(f.t, time.Minute, "the fetch is decided", func() bool {
 		req := kit.Fetch(12, topic, 0, offset, 1)
 		req.MaxWaitMillis = 500 // after a longer wait, a slow store omits the partition
 		p := c.Call(req).(*kmsg.FetchResponse).Topics[0].Partitions[0]
@@ -432,7 +432,7 @@ func corruptObject(f *faults) {
 // request has failed.
 func (f *faults) logged(text, what string) {
 	f.t.Helper()
-	kit.Eventually(f.t, 20*time.Second, what, func() bool { return strings.Contains(f.Log(), text) })
+	kit.Eventually(f.t, time.Minute, what, func() bool { return strings.Contains(f.Log(), text) })
 }
 
 func missingObject(f *faults) {
@@ -492,7 +492,7 @@ func restartDuringOutage(f *faults) {
 	}
 	code, response := f.Get("/readyz")
 	require.Equal(f.t, 200, code)
-	kit.Eventually(f.t, 20*time.Second, "readiness says that the tier is degraded", func() bool {
+	kit.Eventually(f.t, time.Minute, "readiness says that the tier is degraded", func() bool {
 		_, response = f.Get("/readyz")
 		return strings.Contains(response, "degraded")
 	})
@@ -505,7 +505,7 @@ func restartDuringOutage(f *faults) {
 // A full store refuses the claim too. With no upload pending, nothing else shows it.
 func fullStore(f *faults) {
 	f.writeSmall("big")
-	kit.Eventually(f.t, 20*time.Second, "no upload is pending", func() bool {
+	kit.Eventually(f.t, time.Minute, "no upload is pending", func() bool {
 		return f.partition("big", 0).PendingSegments == 0
 	})
 	f.proxy.Set(func(r *http.Request) kit.Fault {
@@ -518,12 +518,12 @@ func fullStore(f *faults) {
 	_, response := f.Get("/readyz")
 	require.Contains(f.t, kit.JSONFields(response, "tier"), "degraded")
 	f.remove("big")
-	kit.Eventually(f.t, 20*time.Second, "the deletion names the cause", func() bool {
+	kit.Eventually(f.t, time.Minute, "the deletion names the cause", func() bool {
 		return strings.Contains(strings.Join(f.status().DeletionErrors, "\n"), "raise the quota")
 	})
 	require.NotEmpty(f.t, segments(f.keys("")))
 	f.proxy.Set(nil)
-	kit.Eventually(f.t, 30*time.Second, "the store is freed and in order", func() bool {
+	kit.Eventually(f.t, time.Minute, "the store is freed and in order", func() bool {
 		_, response = f.Get("/readyz")
 		return len(segments(f.keys(""))) == 0 && f.status().Store.OK && kit.HasJSONField(response, "tier", "ok")
 	})

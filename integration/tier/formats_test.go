@@ -182,7 +182,7 @@ func TestLogAppendTimeAcrossTheSeam(t *testing.T) {
 					stamps = append(stamps, stamp)
 				}
 				if round%3 == 0 {
-					kit.Eventually(t, time.Second, "the clock moves", func() bool { return time.Now().UnixMilli() > stamp+1 })
+					kit.Eventually(t, time.Minute, "the clock moves", func() bool { return time.Now().UnixMilli() > stamp+1 })
 				}
 			}
 			end := int64(len(stamps))

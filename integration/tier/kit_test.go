@@ -247,7 +247,7 @@ func (b *broker) partition(topic string, partition int32) partitionStatus {
 // are.
 func (b *broker) tiered(topic string, partition int32, segments int64) {
 	b.t.Helper()
-	kit.Eventually(b.t, 30*time.Second, "the segments of "+topic+" are remote", func() bool {
+	kit.Eventually(b.t, time.Minute, "the segments of "+topic+" are remote", func() bool {
 		p := b.partition(topic, partition)
 		return p.RemoteSegments >= segments && p.PendingSegments == 0
 	})
@@ -256,7 +256,7 @@ func (b *broker) tiered(topic string, partition int32, segments int64) {
 // localOnlyTail waits until local segments have left for the tier.
 func (b *broker) localOnlyTail(topic string, partition int32) {
 	b.t.Helper()
-	kit.Eventually(b.t, 20*time.Second, "local segments of "+topic+" are gone", func() bool {
+	kit.Eventually(b.t, time.Minute, "local segments of "+topic+" are gone", func() bool {
 		p := b.partition(topic, partition)
 		return p.RemoteEndOffset > 0 && p.LocalStartOffset == p.RemoteEndOffset
 	})

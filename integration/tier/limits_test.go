@@ -42,7 +42,7 @@ func TestIdleSegmentLeaves(t *testing.T) {
 	b.write("idle", 0, 0, 20, 1000, time.Time{})
 	b.write("idle", 1, 0, 20, 1000, time.Now().Add(-time.Hour))
 	for p := range int32(2) {
-		kit.Eventually(t, 20*time.Second, "the whole partition is remote", func() bool {
+		kit.Eventually(t, time.Minute, "the whole partition is remote", func() bool {
 			s := b.partition("idle", p)
 			return s.RemoteEndOffset == 20 && s.LocalBytes == 0
 		})

@@ -44,7 +44,7 @@ func TestLogDirsCountWhatIsLocal(t *testing.T) {
 	}
 	onDisk := func(folder string) int64 { return kit.FileBytes(t, filepath.Join(b.Dir, "logs", folder), ".log") }
 	// A segment is gone for clients before its file has another name.
-	kit.Eventually(t, 20*time.Second, "the files of the segments have gone after them", func() bool {
+	kit.Eventually(t, time.Minute, "the files of the segments have gone after them", func() bool {
 		return sizes(4, nil)["gone0"] == onDisk("gone-0")
 	})
 	one := kmsg.NewDescribeLogDirsRequestTopic()

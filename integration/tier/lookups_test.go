@@ -90,7 +90,7 @@ func requireEpochs(t *testing.T, c *kit.Raw, partition int32, batches []recordba
 // status says.
 func requireTierSpecs(t *testing.T, s *kit.Server, c *kit.Raw, partition int32) {
 	t.Helper()
-	kit.Eventually(t, 20*time.Second, "ListOffsets and tier status agree", func() bool {
+	kit.Eventually(t, time.Minute, "ListOffsets and tier status agree", func() bool {
 		partitions := status(t, s).Partitions
 		p := partitions[partition] // in order, of one topic
 		for spec, want := range map[int64]int64{

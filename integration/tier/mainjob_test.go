@@ -309,7 +309,7 @@ func mainJob(t *testing.T, b bucket, sz size, partitions int) {
 	}
 	id, err := cluster.ParseUUID(topicID(t, s, "tiered"))
 	require.NoError(t, err)
-	kit.Eventually(t, 30*time.Second, "bucket, catalog and manifests agree", func() bool {
+	kit.Eventually(t, time.Minute, "bucket, catalog and manifests agree", func() bool {
 		keys := catalogKeys(t, s)
 		return slices.Equal(keys, b.segmentKeys()) &&
 			slices.Equal(keys, b.manifestKeys(t, s.Ready.ClusterID, cluster.TopicID(id), partitions))

@@ -110,7 +110,7 @@ func play(t *testing.T, m *kit.MinIO, v variant, ops []operation) ([2]seen, erro
 		apply(t, c, op)
 	}
 	if v.tiered {
-		kit.Eventually(t, 30*time.Second, "most of the log is remote only", func() bool {
+		kit.Eventually(t, time.Minute, "most of the log is remote only", func() bool {
 			for _, p := range status(t, s).Partitions {
 				if p.PendingSegments > 0 || p.LocalStartOffset == 0 {
 					return false

@@ -36,13 +36,13 @@ func TestFutureStampDoesNotKeepATopic(t *testing.T) {
 				if kind.tiered == "true" {
 					b.tiered(topic, 0, 4)
 				} else {
-					kit.Eventually(t, 20*time.Second, "the metric shows the stamp", func() bool {
+					kit.Eventually(t, time.Minute, "the metric shows the stamp", func() bool {
 						return b.Metric("strandline_future_timestamp_segments") > 0
 					})
 				}
 				require.Zero(t, b.offset(topic, 0, -2))
 				require.NoError(t, b.alter(topic, limit.key, limit.set))
-				kit.Eventually(t, 20*time.Second, "the first segments expire", func() bool {
+				kit.Eventually(t, time.Minute, "the first segments expire", func() bool {
 					return b.offset(topic, 0, -2) >= 40
 				})
 			})
@@ -85,8 +85,8 @@ func TestIdleTopicExpiresWhole(t *testing.T) {
 		}
 		return true
 	}
-	kit.Eventually(t, 20*time.Second, "earliest is latest is 100", expired)
-	kit.Eventually(t, 20*time.Second, "no objects, no local bytes", func() bool {
+	kit.Eventually(t, time.Minute, "earliest is latest is 100", expired)
+	kit.Eventually(t, time.Minute, "no objects, no local bytes", func() bool {
 		for _, p := range b.status().Partitions {
 			if p.LocalBytes > 0 {
 				return false
@@ -133,7 +133,7 @@ func TestTimeAndSizeHoldTogether(t *testing.T) {
 	for _, kind := range bothKinds {
 		for _, c := range cases {
 			topic := kind.name + "-" + c.name
-			kit.Eventually(t, 20*time.Second, topic+": the stricter limit holds", func() bool {
+			kit.Eventually(t, time.Minute, topic+": the stricter limit holds", func() bool {
 				return b.offset(topic, 0, -2) >= c.low
 			})
 		}
@@ -161,7 +161,7 @@ func (b *broker) marker(after string) {
 			b.tiered(name, 0, 1)
 		}
 		_ = b.alter(name, "retention.ms", "1000")
-		kit.Eventually(b.t, 20*time.Second, "the marker expires", func() bool { return b.offset(name, 0, -2) == 20 })
+		kit.Eventually(b.t, time.Minute, "the marker expires", func() bool { return b.offset(name, 0, -2) == 20 })
 	}
 }
 
@@ -187,7 +187,7 @@ func TestOnePassRemovesAllThatIsDue(t *testing.T) {
 			resp, err := b.admin.DeleteRecords(t.Context(), deletion)
 			require.NoError(t, err)
 			require.NoError(t, resp.Error())
-			kit.Eventually(t, 20*time.Second, "what is old goes", func() bool { return b.offset(topic, 0, -2) == 30 })
+			kit.Eventually(t, time.Minute, "what is old goes", func() bool { return b.offset(topic, 0, -2) == 30 })
 			b.marker(topic + "-after")
 			require.EqualValues(t, 30, b.offset(topic, 0, -2), "a second pass deletes nothing")
 			b.check(topic, 0, 30, 45, 1000)

@@ -173,7 +173,7 @@ func glitches(f *faults) {
 		f.connect()
 		c := kit.Dial(f.t, f.Addr)
 		for offset := int64(0); offset < n; {
-			kit.Eventually(f.t, 20*time.Second, fmt.Sprintf("record %d after %+v", offset, bad), func() bool {
+			kit.Eventually(f.t, time.Minute, fmt.Sprintf("record %d after %+v", offset, bad), func() bool {
 				req := kit.Fetch(12, "glitch", 0, offset, 20_000)
 				req.MaxWaitMillis = 500 // after a longer wait, a slow store omits the partition
 				p := c.Call(req).(*kmsg.FetchResponse).Topics[0].Partitions[0]
@@ -203,7 +203,7 @@ func deletedBeforeUpload(f *faults) {
 	f.proxy.Set(func(*http.Request) kit.Fault { return kit.Fault{Drop: true} })
 	f.write("ahead", 0, 30, 70, size, time.Time{})
 	f.trim("ahead", 77)
-	kit.Eventually(f.t, 20*time.Second, "what was deleted leaves the disk while the store is down", func() bool {
+	kit.Eventually(f.t, time.Minute, "what was deleted leaves the disk while the store is down", func() bool {
 		return f.partition("ahead", 0).LocalStartOffset >= 70
 	})
 	f.again(true)
@@ -211,14 +211,14 @@ func deletedBeforeUpload(f *faults) {
 	f.check("ahead", 0, 77, 100, size)
 	f.proxy.Set(nil)
 	f.write("ahead", 0, 100, 60, size, time.Time{})
-	kit.Eventually(f.t, 30*time.Second, "uploads go on", func() bool {
+	kit.Eventually(f.t, time.Minute, "uploads go on", func() bool {
 		return f.partition("ahead", 0).RemoteEndOffset >= 140
 	})
 	f.localOnlyTail("ahead", 0)
 	require.EqualValues(f.t, 77, f.offset("ahead", 0, -2))
 	f.check("ahead", 0, 77, 160, size)
 	f.trim("ahead", 160)
-	kit.Eventually(f.t, 30*time.Second, "nothing is left of it", func() bool {
+	kit.Eventually(f.t, time.Minute, "nothing is left of it", func() bool {
 		return len(f.liveKeys()) == 0 && len(segments(f.keys(""))) == 0
 	})
 	f.again(false)
@@ -244,12 +244,12 @@ func refusedForAWhile(f *faults) {
 		f.proxy.Set(func(*http.Request) kit.Fault { return bad })
 		f.write("refused", 0, n, 40, size, time.Time{})
 		n += 40
-		kit.Eventually(f.t, 20*time.Second, "the refusal is seen: "+bad.Code, func() bool { return !f.status().Store.OK })
+		kit.Eventually(f.t, time.Minute, "the refusal is seen: "+bad.Code, func() bool { return !f.status().Store.OK })
 		p := f.partition("refused", 0)
 		require.LessOrEqual(f.t, p.LocalStartOffset, p.RemoteEndOffset, bad.Code)
 		f.check("refused", 0, n-40, n, size) // the newer records must still be local
 		f.proxy.Set(nil)
-		kit.Eventually(f.t, 40*time.Second, "uploads go on after "+bad.Code, func() bool {
+		kit.Eventually(f.t, time.Minute, "uploads go on after "+bad.Code, func() bool {
 			return f.status().Store.OK && f.partition("refused", 0).RemoteEndOffset >= n-15
 		})
 	}

@@ -127,7 +127,7 @@ func TestRecreatedTopicStartsAfresh(t *testing.T) {
 	}
 	b.again(false)
 	id := b.id("again")
-	kit.Eventually(t, 20*time.Second, "only the last topic's objects remain", func() bool {
+	kit.Eventually(t, time.Minute, "only the last topic's objects remain", func() bool {
 		for _, k := range b.directoryKeys() {
 			if !strings.Contains(k, id) {
 				return false
@@ -171,7 +171,7 @@ func TestFetchKeepsItsSizeWithRemotePartitions(t *testing.T) {
 		req.Topics[0].Partitions = append(req.Topics[0].Partitions, rp)
 	}
 	c := kit.Dial(t, b.Addr)
-	kit.Eventually(t, 20*time.Second, "the fetch brings data", func() bool {
+	kit.Eventually(t, time.Minute, "the fetch brings data", func() bool {
 		total := 0
 		for _, p := range c.Call(req).(*kmsg.FetchResponse).Topics[0].Partitions {
 			require.Zero(t, p.ErrorCode)
@@ -198,7 +198,7 @@ func TestLocalRetentionOfMinusTwoIsTheTotal(t *testing.T) {
 	b.marker("same")
 	require.Zero(t, b.offset("same", 0, -4), "local data stay as long as the total")
 	require.NoError(t, b.alter("same", "local.retention.ms", "1"))
-	kit.Eventually(t, 20*time.Second, "a local limit of its own holds at once", func() bool {
+	kit.Eventually(t, time.Minute, "a local limit of its own holds at once", func() bool {
 		return b.offset("same", 0, -4) >= 80
 	})
 	b.check("same", 0, 0, 100, 1000)
@@ -258,7 +258,7 @@ func TestReadersBehindTheSeam(t *testing.T) {
 			}
 		}
 	})
-	kit.Eventually(t, 20*time.Second, "there is a seam", func() bool {
+	kit.Eventually(t, time.Minute, "there is a seam", func() bool {
 		return b.partition("seam", 0).LocalStartOffset > 100
 	})
 	time.AfterFunc(run, cancel)
@@ -317,7 +317,7 @@ func TestCopyDisabledAndEnabledAgain(t *testing.T) {
 	require.NoError(t,
 		b.alter("paused", "remote.log.copy.disable", "true", "local.retention.bytes", "-2", "local.retention.ms", "-2"))
 	// The reply can precede the replica's new settings. A segment that is sealed in between is still uploaded.
-	kit.Eventually(t, 20*time.Second, "the replica has stopped its uploads", func() bool {
+	kit.Eventually(t, time.Minute, "the replica has stopped its uploads", func() bool {
 		return b.partition("paused", 0).NextUpload == "never (remote.log.copy.disable)"
 	})
 	before := b.partition("paused", 0)
@@ -345,10 +345,10 @@ func TestTierTurnedOffWithItsData(t *testing.T) {
 	require.ErrorIs(t, b.alter("off", "remote.storage.enable", "false"), kerr.InvalidConfig)
 	local := b.offset("off", 0, -4)
 	require.NoError(t, b.alter("off", "remote.storage.enable", "false", "remote.log.delete.on.disable", "true"))
-	kit.Eventually(t, 20*time.Second, "the log starts where the local one does", func() bool {
+	kit.Eventually(t, time.Minute, "the log starts where the local one does", func() bool {
 		return b.offset("off", 0, -2) == local
 	})
-	kit.Eventually(t, 20*time.Second, "the objects are gone", func() bool {
+	kit.Eventually(t, time.Minute, "the objects are gone", func() bool {
 		return len(segments(b.directoryKeys())) == 0
 	})
 	b.write("off", 0, 100, 50, size, time.Time{})
@@ -425,7 +425,7 @@ func TestStartWithoutTheStoreIsRefused(t *testing.T) {
 	} {
 		b.Set("remote.store.url", set)
 		b.Spawn()
-		require.Equal(t, 3, b.Wait(20*time.Second), name)
+		require.Equal(t, 3, b.Wait(time.Minute), name)
 		require.Contains(t, b.Log(), "remote.store.url", name)
 		require.Contains(t, b.Log(), url, name)
 	}

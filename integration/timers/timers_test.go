@@ -225,6 +225,7 @@ type cluster struct {
 	*sim.Cluster
 	t      *testing.T
 	store  objstore.Store
+	seed   int32 // the node that clients dial first
 	client *kgo.Client
 	admin  *kadm.Client
 }
@@ -235,11 +236,10 @@ func start(t *testing.T, settings ...string) *cluster {
 
 // startWithFiles asks for the settings of a host at each start of its node.
 func startWithFiles(t *testing.T, settings func(host string) []string) *cluster {
-	c := &cluster{t: t, store: mem.New()}
-	c.Cluster = sim.Plain{
+	return startPlain(t, sim.Plain{
 		Seed:  1,
 		Nodes: nodes,
-		Store: c.store,
+		Store: mem.New(),
 		Log:   io.Discard,
 		Configure: func(host string, set map[string]string) {
 			set["producer.id.expiration.ms"], set["remote.recovery.window.ms"] = "6000", "2000"
@@ -249,7 +249,12 @@ func startWithFiles(t *testing.T, settings func(host string) []string) *cluster 
 				set[key] = value
 			}
 		},
-	}.Start()
+	}, 2)
+}
+
+// startPlain starts a cluster, and a client that knows one of its nodes.
+func startPlain(t *testing.T, plain sim.Plain, seed int32) *cluster {
+	c := &cluster{Cluster: plain.Start(), t: t, store: plain.Store, seed: seed}
 	t.Cleanup(c.Close)
 	require.NoError(t, c.AwaitReady(time.Minute))
 	c.client = c.connect()
@@ -261,10 +266,11 @@ func startWithFiles(t *testing.T, settings func(host string) []string) *cluster 
 }
 
 func (c *cluster) connect(options ...kgo.Opt) *kgo.Client {
-	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(c.Address(2)), kgo.MetadataMinAge(10*time.Millisecond),
-		kgo.DisableClientMetrics(),
-		kgo.ProducerBatchCompression(kgo.NoCompression()),
-		kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) { return c.Dial(ctx, address) }))...)
+	client, err := kgo.NewClient(
+		append(options, kgo.SeedBrokers(c.Address(c.seed)), kgo.MetadataMinAge(10*time.Millisecond),
+			kgo.DisableClientMetrics(),
+			kgo.ProducerBatchCompression(kgo.NoCompression()),
+			kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) { return c.Dial(ctx, address) }))...)
 	require.NoError(c.t, err)
 	c.t.Cleanup(client.Close)
 	return client
