@@ -79,9 +79,11 @@ func TestTheTextsOfAStatusHaveEachBrokersFindings(t *testing.T) {
 		k.answer(1, tierCall.method, current)
 		noRoute := findingsOf("any", "no route")
 		k.answer(2, tierCall.method, report.Tier{
-			Store:          report.Store{LastErrorFindings: noRoute, WarningFindings: findingsOf("any", "no claim")},
-			Backup:         &report.Backup{MetadataFindings: noRoute},
-			Partitions:     []report.TierPartition{{Topic: "shop", ReportedBy: 2, LastErrorFindings: findingsOf("any", "a bad block")}},
+			Store:  report.Store{LastErrorFindings: noRoute, WarningFindings: findingsOf("any", "no claim")},
+			Backup: &report.Backup{MetadataFindings: noRoute},
+			Partitions: []report.TierPartition{
+				{Topic: "shop", ReportedBy: 2, LastErrorFindings: findingsOf("any", "a bad block")},
+			},
 			DeletionErrors: []string{"old: no route"},
 			Undeleted:      findingsOf("any", "old: no route"),
 		})
