@@ -182,6 +182,9 @@ func readFields(t *testing.T) (broker, topic map[string]bool) {
 			case *ast.SelectorExpr:
 				of = x.Sel.Name
 			}
+			if of == "cfg" && f.pkg == "tiering/objstore/drivers" { // its Config embeds config.Store
+				of = "Store"
+			}
 			switch of {
 			case "b", "broker", "Broker":
 				broker[s.Sel.Name] = true
