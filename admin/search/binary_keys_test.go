@@ -10,14 +10,14 @@ import (
 const long4707 = "\x00\x00\x00\x00\x00\x00\x12\x63"
 
 func TestABinaryKeyIsNotPassedOver(t *testing.T) {
-	decode := func(b []byte) []byte { return map[string][]byte{"\x00avro": []byte(`"4708"`)}[string(b)] }
+	decode := func(b []byte) ([]byte, error) { return map[string][]byte{"\x00avro": []byte(`"4708"`)}[string(b)], nil }
 	for _, c := range []struct{ place, texts, key, want string }{
 		{"exact", "4707", long4707, "stop"},
 		{"exact", "47", long4707, "stop"},
 		{"keyfield", "id=4707", long4707, "stop"},
 		{"key", "4707", long4707, "fail"},
-		{"", "4707", long4707, "doubt"},
-		{"", "4707,paid", long4707, "doubt"},
+		{"", "4707", long4707, "fail"},
+		{"", "4707,paid", long4707, "fail"},
 		{"", "4707,00 ff", long4707, "miss"},
 		{"", "paid", long4707, "match"},
 		{"value", "4707", long4707, "miss"},
@@ -42,10 +42,8 @@ func TestABinaryKeyIsNotPassedOver(t *testing.T) {
 			got = "match"
 		case s.MustStop():
 			got = "stop"
-		case s.EndsInDoubt():
+		case s.Failure() != nil:
 			got = "fail"
-		case s.Doubt() != nil:
-			got = "doubt"
 		}
 		require.Equal(t, c.want, got, "%q", c)
 	}
@@ -58,7 +56,7 @@ func TestAMatchShowsThatPartsOfKeysCanBeFound(t *testing.T) {
 		require.False(t, s.Matches([]byte("bob\x00\x01"), nil, noHeaders))
 		require.True(t, s.Matches([]byte("ann"), nil, noHeaders))
 		require.Error(t, s.Doubt())
-		require.False(t, s.EndsInDoubt())
+		require.Equal(t, stops, s.Failure() != nil)
 		require.Equal(t, stops, s.MustStop())
 	}
 }

@@ -46,8 +46,8 @@ func TestTextIsFoundAsItIsStoredAndAsItIsShown(t *testing.T) {
 }
 
 func TestPlaces(t *testing.T) {
-	decode := func(b []byte) []byte {
-		return map[string][]byte{"\x00k": []byte(`"user-7"`), "\x00v": []byte(`{"paid":true}`)}[string(b)]
+	decode := func(b []byte) ([]byte, error) {
+		return map[string][]byte{"\x00k": []byte(`"user-7"`), "\x00v": []byte(`{"paid":true}`)}[string(b)], nil
 	}
 	headers := func(yield func(name, value []byte) bool) {
 		_ = yield([]byte("trace"), []byte(`{"by": "Zo\u00eb"}`)) && yield([]byte("null"), nil)

@@ -181,7 +181,8 @@ func TestRangesSearchesAndReaders(t *testing.T) {
 		s.line(2, "consume t %s", flags)
 	}
 
-	s.fails(2, "", []string{"consume", "t", "--in", "field", "--search", "n>0 and n<3"}, "--search 'n>0' --search 'n<3'")
+	s.fails(2, "", []string{"consume", "t", "--in", "field", "--search", "n>0 and n<3"}, "one condition")
+	require.Contains(t, s.line(1, "consume t --in field --search n=1,2 --exit-at-end"), "fits no record")
 	require.Contains(t, s.line(2, "consume t --partition 0 --partition 1"), "already given as 0")
 	require.Contains(t, s.line(2, "topic alter t --config retention.ms=1y --config retention.ms=1h"), "already given")
 
@@ -225,6 +226,16 @@ func TestTheConsoleSaysWhenItCannotSearchKeys(t *testing.T) {
 	require.Equal(t, http.StatusBadRequest, code, page)
 	require.Contains(t, page, "binary key")
 	require.Contains(t, s.page("/console/records/export?topic=t&in=exact&q=00+00+12+63"), "secret")
+}
+
+func TestTheConsoleSaysWhenItCannotDecodeValues(t *testing.T) {
+	t.Parallel()
+	s := shell{kit.Start(t, nil), t}
+	s.does("\x00\x00\x00\x00\x2a\x0e\n", "produce", "t", "--raw")
+	for _, search := range []string{"in=field&q=n%3D7", "q=7"} {
+		require.Regexp(t, "(?s)no schema registry.*The search is incomplete", s.page("/console/records?topic=t&"+search))
+	}
+	require.Contains(t, s.line(1, "consume t --search 7 --exit-at-end"), "no schema registry")
 }
 
 func TestDryRunsOfTopicsChangeNothing(t *testing.T) {

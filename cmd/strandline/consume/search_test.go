@@ -74,12 +74,38 @@ func TestASearchSaysWhenItCannotReadKeys(t *testing.T) {
 	_, err = f.matches(t.Context(), &kgo.Record{Key: avroSeven})
 	require.ErrorContains(t, err, "the search stops, because the schema")
 
-	for place, fails := range map[string]bool{"key": true, "": false} {
+	for _, place := range []string{"key", ""} {
 		f, stderr := searchFor(t, "7", place, down)
 		found, err := f.keepMatches(t.Context(), []*kgo.Record{integer, integer})
 		require.NoError(t, err)
 		require.Empty(t, found)
 		require.Equal(t, 1, strings.Count(stderr.String(), "binary key"))
-		require.Equal(t, fails, f.finishSearch(t.Context(), nil) != nil)
+		require.ErrorContains(t, f.finishSearch(t.Context(), nil), "found nothing")
 	}
+}
+
+func TestASearchFailsIfTheRegistryLacksASchema(t *testing.T) {
+	lacks := func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusNotFound)
+		_, _ = w.Write([]byte(`{"error_code":40403,"message":"Schema not found"}`))
+	}
+	asLongAsAnInteger := []byte{0, 0, 0, 0, 1, 0xe0, 0xc5, 0x08}
+	for _, value := range [][]byte{avroSeven, asLongAsAnInteger} {
+		f, stderr := searchFor(t, "n=7", "field", lacks)
+		found, err := f.keepMatches(t.Context(), []*kgo.Record{{Value: value}, {Value: value}, {Value: []byte(`{"n":7}`)}})
+		require.NoError(t, err)
+		require.Len(t, found, 1)
+		require.Equal(t, 1, strings.Count(stderr.String(), "warning"))
+		require.ErrorContains(t, f.finishSearch(t.Context(), nil), "no schema 1")
+	}
+
+	f, _ := searchFor(t, "n=7", "field", lacks)
+	f.group = "g"
+	_, err := f.matches(t.Context(), &kgo.Record{Value: avroSeven})
+	require.ErrorContains(t, err, "the search stops", "a group must not commit the record")
+
+	f, _ = searchFor(t, "7", "", lacks)
+	_, err = f.matches(t.Context(), &kgo.Record{Value: avroSeven})
+	require.NoError(t, err)
+	require.ErrorContains(t, f.finishSearch(t.Context(), nil), "found nothing")
 }

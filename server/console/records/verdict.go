@@ -1,6 +1,7 @@
 package records
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"unicode"
@@ -11,6 +12,35 @@ import (
 // Incomplete reports whether the scan has passed over records that it could not see.
 func (l listView) Incomplete() bool {
 	return len(l.Problems) > 0 || l.Unreadable > 0 || ((l.Held > 0 || l.Gaps != "") && l.Text != "")
+}
+
+var errEarlierRecordsMissed = errors.New(
+	"some earlier records were not decoded or did not fit the search, so it may have missed them; " +
+		"the command below names the reason")
+
+// addDoubt shows why the list may lack matches, and passes that on to the request that continues a search. undecoded
+// is the decoder's reason, and searched is nil without a search.
+func (l *listView) addDoubt(undecoded error, searched *search.Search) {
+	doubt, parameter := undecoded, "&missed"
+	if doubt == nil && searched != nil {
+		doubt = searched.Doubt()
+	}
+	if doubt == nil && l.missed {
+		doubt = errEarlierRecordsMissed
+	}
+	if doubt == nil && searched != nil && !l.Follow && l.found == 0 { // a later match can clear these doubts
+		doubt, parameter = searched.Failure(), "&doubted"
+		if doubt == nil && l.doubted && l.Found == 0 {
+			doubt = errEarlierRecordsMissed
+		}
+	}
+	if doubt == nil {
+		return
+	}
+	l.Problems = append(l.Problems, doubt)
+	if l.Continuation != "" && searched != nil {
+		l.Continuation += parameter
+	}
 }
 
 // NoMatch is the verdict of a search without rows. It says that no record matches only of a range that was read whole,

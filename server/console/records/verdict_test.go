@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/admin/consume"
+	"strandline/broker/storage/recordbatch"
 	"strandline/server/console/records/scan"
 )
 
@@ -69,4 +70,21 @@ func TestBlanksAroundASearchAreNoticed(t *testing.T) {
 		require.Equal(t, want, link != "", query)
 		require.Equal(t, want, strings.Contains(link, "q=id&"), query)
 	}
+}
+
+func TestOnlyAMatchClearsTheDoubtAboutABinaryValue(t *testing.T) {
+	request := func(query string, p scan.Page, value string) listView {
+		l := viewOf(t, query, scan.Topic{}, p)
+		filter, searched := l.filter(func([]byte) *scan.Decoded { return nil })
+		filter(recordbatch.RecordView{Value: []byte(value)})
+		l.addDoubt(nil, searched)
+		return l
+	}
+	first := request("q=7", scan.Page{Ending: scan.OutOfTime}, "\x00\x07")
+	require.True(t, first.Incomplete())
+	require.Contains(t, request(first.Continuation, scan.Page{}, "8").NoMatch(), "incomplete")
+	require.False(t, request(first.Continuation, scan.Page{Records: make([]scan.Record, 1)}, "7").Incomplete())
+
+	first = request("q=n%3D7&in=field", scan.Page{Ending: scan.OutOfTime}, "not JSON")
+	require.True(t, request(first.Continuation, scan.Page{Records: make([]scan.Record, 1)}, `{"n":7}`).Incomplete())
 }

@@ -93,11 +93,11 @@ type Filter func(recordbatch.RecordView) bool
 
 // NewSearchFilter returns the filter that search.New describes, and its search, which knows what it may have missed.
 func NewSearchFilter(place, text string, decode Decoder) (Filter, *search.Search, error) {
-	s, err := search.New(place, []string{text}, func(b []byte) []byte {
+	s, err := search.New(place, []string{text}, func(b []byte) ([]byte, error) {
 		if d := decode(b); d != nil {
-			return d.JSON.Bytes
+			return d.JSON.Bytes, d.Err
 		}
-		return nil
+		return nil, nil
 	})
 	if err != nil {
 		return nil, nil, err

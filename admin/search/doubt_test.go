@@ -1,0 +1,62 @@
+package search
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestWhatASearchCannotReadSpoilsItsResult(t *testing.T) {
+	const framed, match = "\x00\x00\x00\x00\x2a\x0e", `{"n":7}`
+	decode := func(b []byte) ([]byte, error) {
+		if string(b) == framed {
+			return nil, errors.New("the registry has no schema 42")
+		}
+		return nil, nil
+	}
+	for _, c := range []struct {
+		place, text, value string
+		warns, alwaysFails bool
+		reason             string // "" if the result stands
+	}{
+		{"field", "n=7", framed, true, true, "no schema 42"},
+		{"field", "n=7", "\x08\x07", true, false, "not JSON"},
+		{"field", "n=7", "n=7", true, false, "not JSON"},
+		{"field", "n=7", `{"n":8} {"n":7}`, true, false, "not JSON"},
+		{"field", "n=7", `{"n":7`, true, false, "not JSON"},
+		{"field", "n=7", `{"n":"a"} `, false, false, ""},
+		{"field", "n=7", "", false, false, ""},
+		{"field", "n>6", `{"n":"a"}`, false, false, "fits no record"},
+		{"value", "7", framed, true, false, "no schema 42"},
+		{"", "7", framed, true, false, "no schema 42"},
+		{"", "7", "\x00\x00\x00\x07", false, false, "'00 00 00 07' as an integer"},
+		{"", "7", "eight", false, false, ""},
+		{"value", "2a 0f", framed, false, false, ""},
+		{"key", "7", framed, false, false, ""},
+	} {
+		s, err := New(c.place, []string{c.text}, decode)
+		require.NoError(t, err)
+		require.False(t, s.Matches(nil, []byte(c.value), noHeaders), "%+v", c)
+		require.Equal(t, c.warns, s.Doubt() != nil, "%+v", c)
+		require.False(t, s.MustStop())
+		if c.reason == "" {
+			require.NoError(t, s.Failure(), "%+v", c)
+			continue
+		}
+		require.ErrorContains(t, s.Failure(), c.reason, "%+v", c)
+		require.True(t, s.Matches(nil, []byte(match), noHeaders), "%+v", c)
+		require.Equal(t, c.alwaysFails, s.Failure() != nil, "%+v", c)
+	}
+}
+
+func TestABinaryHeaderCountsOnlyIfTheTextNamesIt(t *testing.T) {
+	headers := func(yield func(name, value []byte) bool) { yield([]byte("attempt"), []byte{0, 0, 0, 3}) }
+	for text, fails := range map[string]bool{"attempt=3": true, "attempt=00 04": false, "other=3": false, "3": false} {
+		s, err := New("header", []string{text}, nil)
+		require.NoError(t, err)
+		require.False(t, s.Matches(nil, nil, headers))
+		require.Equal(t, fails, s.Failure() != nil && strings.Contains(s.Failure().Error(), "as an integer"), text)
+	}
+}
