@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/admin/report"
+	"strandline/broker/partition"
 	"strandline/integration/kit/images"
 	"strandline/internal/cluster"
 	"strandline/metadata/access"
@@ -101,4 +102,28 @@ func TestAMillionObjectsAreLookedUpInPages(t *testing.T) {
 		}
 		require.Equal(k, map[int32]int64{0: end, 1: end}, skippedTo)
 	})
+}
+
+func TestTheDiskIsAskedAboutWhatNoObjectRulesOut(t *testing.T) {
+	var asked [][2]cluster.Offset
+	page := otherTimesPage{
+		catalog: &datedCatalog{objects: 5, unmarked: 20},
+		query:   report.OtherTimesQuery{UntilMs: 10},
+		disk: func(_ cluster.TopicPartition, q partition.TimeQuery) (cluster.Offset, bool) {
+			asked = append(asked, [2]cluster.Offset{q.From, q.End})
+			if q.End > 70 { // it gets late in the segment that starts there
+				q.Skip(q.From, 70)
+				return 70, false
+			}
+			q.Skip(q.End-2, q.End)
+			return q.End, true
+		},
+	}
+	require.NoError(t, page.add(report.OffsetRange{From: 5, End: 90}))
+	require.NoError(t, page.add(report.OffsetRange{Partition: 1, End: 90}))
+	require.Equal(t, [][2]cluster.Offset{{5, 10}, {20, 30}, {50, 90}}, asked)
+	require.Equal(t, report.OtherTimes{
+		Skip: []report.OffsetRange{{From: 8, End: 20}, {From: 28, End: 70}},
+		Rest: []report.OffsetRange{{From: 70, End: 90}, {Partition: 1, End: 90}},
+	}, page.OtherTimes)
 }

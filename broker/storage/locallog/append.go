@@ -71,8 +71,8 @@ func (l *Log) Append(batches []byte) (AppendInfo, error) {
 	return info, nil
 }
 
-// NoteLowestTimestamp records the lowest timestamp of the records that Append has just written, for a SealedView. The
-// writer calls it if it knows that timestamp without decoding them.
+// NoteLowestTimestamp records the lowest timestamp of the records that Append has just written, for a SealedView and
+// for RuleOutTimes. The writer calls it if it knows that timestamp without decoding them.
 func (l *Log) NoteLowestTimestamp(appendedBytes int, millis int64) {
 	l.active().NoteLowestTimestamp(appendedBytes, millis)
 }

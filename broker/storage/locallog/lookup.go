@@ -67,6 +67,22 @@ func (l *Log) searchTimestamp(
 	}
 }
 
+// RuleOutTimes asks each segment in the query's range. If the query gets late, it returns false and the offset from
+// which to ask again. The caller keeps truncations out meanwhile.
+func (l *Log) RuleOutTimes(q segment.TimeQuery) (resume cluster.Offset, answered bool) {
+	s := l.segments.Load()
+	for _, seg := range s.list[s.indexOf(q.From):] {
+		from := max(q.From, seg.Base())
+		if from >= q.End {
+			break
+		}
+		if !seg.RuleOutTimes(q) {
+			return from, false
+		}
+	}
+	return q.End, true
+}
+
 // MaxTimestamp finds the first local record below bound with the greatest timestamp.
 func (l *Log) MaxTimestamp(bound cluster.Offset) (TimestampMatch, bool, error) {
 	var found TimestampMatch

@@ -18,7 +18,7 @@ type SealedView struct {
 	Handle *disk.Handle
 	// OffsetOfMaxTimestamp is the last offset of the batch with MaxTimestamp.
 	OffsetOfMaxTimestamp cluster.Offset
-	// Lowest covers the appends up to the first one that lacked a NoteLowestTimestamp.
+	// Lowest covers the first batches, as far as NoteLowestTimestamp and RuleOutTimes have seen them all.
 	Lowest segment.LowestTimestamp
 	// OffsetIndex and TimeIndex are the whole indexes.
 	OffsetIndex []segment.OffsetEntry
