@@ -58,9 +58,8 @@ func readBatches(t kadm.TopicDetail, ranges []Range, visit BatchVisitor, fetchFr
 			byLeader[leader] = append(byLeader[leader], r)
 		}
 	}
-	denied := len(t.AuthorizedOperations) > 0 && !slices.Contains(t.AuthorizedOperations, kmsg.ACLOperationRead)
-	if denied && len(byLeader) > 0 {
-		return kerr.TopicAuthorizationFailed // a Fetch would leave a denial in the audit log
+	if deniesRead(t) && len(byLeader) > 0 {
+		return kerr.TopicAuthorizationFailed
 	}
 	fetch := func(parts []FetchPartition) ([]kmsg.FetchResponseTopicPartition, error) {
 		if t.Partitions[parts[0].Partition].Leader < 0 {
@@ -83,6 +82,11 @@ func readBatches(t kadm.TopicDetail, ranges []Range, visit BatchVisitor, fetchFr
 		failed = cmp.Or(failed, <-results)
 	}
 	return failed
+}
+
+// deniesRead reports whether the caller is known to lack Read. A Fetch would then leave a denial in the audit log.
+func deniesRead(t kadm.TopicDetail) bool {
+	return len(t.AuthorizedOperations) > 0 && !slices.Contains(t.AuthorizedOperations, kmsg.ACLOperationRead)
 }
 
 func readFromLeader(ranges []Range, fetch fetchFunc, visit BatchVisitor) (failed error) {

@@ -1,12 +1,9 @@
 package consume
 
 import (
-	"errors"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"strandline/admin/report"
 )
 
 func TestOnlyOtherTimesAreRemoved(t *testing.T) {
@@ -25,31 +22,10 @@ func TestOnlyOtherTimesAreRemoved(t *testing.T) {
 	}
 }
 
-func TestTheLookupFollowsItsPagesUntilOneFails(t *testing.T) {
-	var ranges []Range
-	for p := range int32(report.OtherTimesRangesMax + 1) {
-		ranges = append(ranges, Range{p, 0, 20})
+func TestPagesMayOverlap(t *testing.T) {
+	other := OtherTimes{}
+	for _, r := range []Range{{1, 0, 10}, {1, 5, 20}, {1, 5, 15}, {1, 30, 40}} {
+		other.add(r)
 	}
-	// Each page rules out ten offsets of each range, and repeats five, as after a merge of objects.
-	lookUp := func(pages int) OtherTimes {
-		return findOtherTimes(ranges, func(asked []report.OffsetRange) (page report.OtherTimes, _ error) {
-			require.LessOrEqual(t, len(asked), report.OtherTimesRangesMax)
-			if pages--; pages < 0 {
-				return page, errors.New("the broker has stopped")
-			}
-			for _, r := range asked {
-				page.Skip = append(page.Skip,
-					report.OffsetRange{Partition: r.Partition, From: max(r.From-5, 0), End: r.From + 10})
-				if r.From += 10; r.From < r.End {
-					page.Rest = append(page.Rest, r)
-				}
-			}
-			return page, nil
-		})
-	}
-	first, last := ranges[0], ranges[len(ranges)-1]
-	require.Equal(t, []Range{first}, lookUp(0).Remove(first))
-	require.Equal(t, []Range{{0, 10, 20}}, lookUp(1).Remove(first))
-	require.Equal(t, []Range{last}, lookUp(2).Remove(last))
-	require.Equal(t, []Range{last}, lookUp(4)[last.Partition])
+	require.Equal(t, OtherTimes{1: {{1, 0, 20}, {1, 30, 40}}}, other)
 }

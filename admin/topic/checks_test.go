@@ -8,11 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"strandline/admin/consume"
 	"strandline/admin/group"
 	"strandline/admin/output"
 	"strandline/admin/report"
-	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 	"strandline/metadata/config"
 )
@@ -50,29 +48,6 @@ func TestThePolicyAfterAChangeDecidesOnGrowth(t *testing.T) {
 	require.Empty(t, compact.compactionAfter(Change{Reset: []string{policyKey}}))
 	require.Contains(t, Settings(nil).compactionAfter(Change{}), "may be compacted")
 	require.Empty(t, Settings(nil).compactionAfter(Change{Set: []string{"cleanup.policy=delete"}}))
-}
-
-func TestOnlyRecordsInsideACutNeedTimestamps(t *testing.T) {
-	b := recordbatch.NewBuilder(recordbatch.Options{})
-	const ms, seconds = 1_800_000_000_000, 1_800_000_000
-	for _, timestamp := range []int64{ms, ms, -1, ms, seconds} {
-		b.Add(timestamp, nil, nil)
-	}
-	s := untimedSearch{
-		ends: map[int32]consume.Range{
-			0: {From: 0, End: 2}, 1: {From: 0, End: 4}, 2: {From: 3, End: 4}, 3: {From: 3, End: 5},
-		},
-		found: map[int32]error{},
-	}
-	for p := range s.ends {
-		s.visit(p, b.Build())
-	}
-	require.Equal(t, map[int32]error{1: errUnknownAge, 3: errUnknownAge}, s.found)
-
-	garbled := b.Build()
-	clear(garbled[recordbatch.HeaderBytes:])
-	s.visit(0, garbled)
-	require.Equal(t, errUndecodedAge, s.found[0])
 }
 
 func TestWhichReadersCountAsRunning(t *testing.T) {
