@@ -3,6 +3,7 @@ package search
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"strandline/admin/output"
@@ -34,12 +35,13 @@ type reading struct {
 // gravityOf judges a record that the term has just failed to match.
 func (s *Search) gravityOf(t *term, key, value []byte) gravity {
 	blindToKey := s.current.keyUndecoded && t.isBlindTo(key)
+	hasSchemaID := s.current.valueErr != nil && !slices.Contains(integerBytes, len(value)) // and is no integer
 	switch {
 	case blindToKey && (s.place == "exact" || s.place == "keyfield"):
 		return unreadKey
 	case s.current.valueErr != nil && s.NeedsSchemas:
 		return undecoded
-	case blindToKey, s.current.valueErr != nil && t.isBlindTo(value), t.condition != nil && t.condition.notJSON:
+	case blindToKey, hasSchemaID && t.isBlindTo(value), t.condition != nil && t.condition.notJSON:
 		return unread
 	case s.current.binaryHeader != nil,
 		s.current.valueUndecoded && !s.found && !startsAsJSON(value) && t.isBlindTo(value):
@@ -56,7 +58,7 @@ func (s *Search) explain(g gravity, t *term, key, value []byte) error {
 	switch {
 	case g != undecoded && s.current.keyUndecoded && t.isBlindTo(key):
 		return binaryKeyError(s.place, t.text, key)
-	case s.current.valueErr != nil:
+	case g != binaryValue && s.current.valueErr != nil:
 		return fmt.Errorf("a value has a schema id, but is not decoded: %w; "+
 			"give consume the registry that has its schema with --schema-registry, or search for bytes in hex",
 			s.current.valueErr)

@@ -11,7 +11,7 @@ import (
 func TestWhatASearchCannotReadSpoilsItsResult(t *testing.T) {
 	const framed, match = "\x00\x00\x00\x00\x2a\x0e", `{"n":7}`
 	decode := func(b []byte) ([]byte, error) {
-		if string(b) == framed {
+		if strings.HasPrefix(string(b), framed) {
 			return nil, errors.New("the registry has no schema 42")
 		}
 		return nil, nil
@@ -32,6 +32,7 @@ func TestWhatASearchCannotReadSpoilsItsResult(t *testing.T) {
 		{"value", "7", framed, true, false, "no schema 42"},
 		{"", "7", framed, true, false, "no schema 42"},
 		{"", "7", "\x00\x00\x00\x07", false, false, "'00 00 00 07' as an integer"},
+		{"", "7", framed + "\x00\x00", false, false, "as an integer"},
 		{"", "7", "eight", false, false, ""},
 		{"value", "2a 0f", framed, false, false, ""},
 		{"key", "7", framed, false, false, ""},

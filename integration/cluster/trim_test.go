@@ -20,12 +20,8 @@ func TestLeadersVouchForTheTimestampsOnTheirDisks(t *testing.T) {
 	c.Start()
 	c.CreateTopic("t", partitions, 3, "retention.ms=-1")
 	write := func(partition, count int, timestamp int64, value string) {
-		record := fmt.Sprintf(`{"timestamp":%d,"value":"%s"}`+"\n", timestamp, value)
-		c.run(
-			0,
-			strings.Repeat(record, count),
-			fmt.Sprint("produce t --input json --compression none --partition ", partition),
-		)
+		record := fmt.Sprintf(`{"partition":%d,"timestamp":%d,"value":"%s"}`+"\n", partition, timestamp, value)
+		c.run(0, strings.Repeat(record, count), "produce t --input json --keep-partitions")
 	}
 	daysAgo := func(days int) int64 { return time.Now().AddDate(0, 0, -days).UnixMilli() }
 	for p := range partitions {

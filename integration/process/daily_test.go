@@ -286,6 +286,9 @@ func TestATrimByAgeNeedsTimestamps(t *testing.T) {
 	s := shell{kit.Start(t, nil), t}
 	s.does(`{"value":"a","timestamp":-1} {"value":"b"}`, "produce", "t", "--input", "json")
 	require.Contains(t, s.line(1, "topic trim t --older-than 1h --execute"), "give --before an offset")
+	_, page := s.Get("/console/topic/trim?name=t&before=age&age=1h")
+	require.Contains(t, page, "has no timestamp")
+	require.NotContains(t, page, "Delete 1 offset")
 	require.Equal(t, "a\nb\n", s.does("", "consume", "t", "--exit-at-end"))
 	s.line(0, "topic trim t --before 1 --execute")
 	require.Equal(t, "b\n", s.does("", "consume", "t", "--exit-at-end"))

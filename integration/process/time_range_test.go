@@ -68,7 +68,8 @@ func TestARangeOfTimeHasExactlyItsRecords(t *testing.T) {
 		require.Empty(t, said, "%s: the object of May is skipped", flags)
 	}
 
-	s.does(strings.Repeat(datedRecords(t, "08-01"), 1000), "produce", "t", "--input", "json")
+	s.does(strings.Repeat(datedRecords(t, "08-01"), 999), "produce", "t", "--input", "json")
+	s.does(datedRecords(t, "02-01"), "produce", "t", "--input", "json") // the leader cannot rule out the segment now
 	_, said := s.dates(marchFlags)
 	require.Contains(t, said, "reading up to 1009 records")
 	require.Contains(t, said, "--assume-ordered")
