@@ -45,7 +45,7 @@ func TestCommandsWithRightsOnOneTopic(t *testing.T) {
 
 	run("owner", "", "topic alter users --config cleanup.policy=compact,delete", 0)
 	run("cleaner", "", "topic trim users --older-than 1ms", 0) // the leader vouches for the timestamps
-	run("writer", `{"key":"k","timestamp":-1}`, "produce users --input json --partition 0", 0)
+	run("writer", `{"key":"k","value":"v","timestamp":-1}`, "produce users --input json --partitioner crc32", 0)
 	require.Contains(t, run("cleaner", "", "topic trim users --before @9999999999999", 1), "needs Read on topic users")
 	require.Contains(t, run("cleaner", "", "topic trim users --older-than 1d", 0), "not that old")
 	run("cleaner", "", "topic trim users --before 1 --execute", 0)
