@@ -83,7 +83,8 @@ func (d *distantBroker) answer(req kmsg.Request) kmsg.Response {
 		return resp
 	case *kmsg.FetchResponse:
 		var closes, empty bool
-		if fetch := d.fetches.Add(1); d.fault != nil {
+		fetch := d.fetches.Add(1)
+		if d.fault != nil {
 			closes, empty = d.fault(fetch)
 		}
 		if closes {
