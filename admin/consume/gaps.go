@@ -42,6 +42,9 @@ func TopicGaps(ctx context.Context, conn *client.Connection, topic string) (mirr
 	query := "?topic=" + url.QueryEscape(topic)
 	var traits map[string]report.TopicTraits
 	err := conn.GetStatus(ctx, report.TraitsPath+query, &traits)
+	if err != nil && !errors.Is(err, client.ErrStatusUnsupported) { // a long connection can outlast its seed brokers
+		err = client.GetStatusFrom(ctx, conn, report.TraitsPath+query, &traits)
+	}
 	if errors.Is(err, client.ErrStatusUnsupported) {
 		return nil, nil
 	}

@@ -13,6 +13,7 @@ import (
 // gapWatch remembers what a read has asked for and printed, to tell which gaps of an archive it may have touched.
 type gapWatch struct {
 	asked   ops.Selection
+	missing string // why the selection may lack records, or ""
 	printed int64
 	// These are the first and the last printed offset of each partition.
 	first, last map[int32]int64
@@ -54,8 +55,8 @@ func (w *gapWatch) needed(count, last int64) ops.Selection {
 	return needed
 }
 
-// watchGaps notes what --offset and --until ask for. It does not go by the spans' starts, because a time in a gap stands
-// for the offset after it. A reader that keeps waiting has no end at which it could fail, so it is warned now.
+// watchGaps looks for gaps in what --offset and --until ask for. The span of a time will not do, because a time in a
+// gap stands for the offset after it.
 func (f *consumeFlags) watchGaps(ctx context.Context, topic string, spans map[int32]offsetSpan) {
 	asked := ops.Selection{Times: ops.AllTimes}
 	if f.from.Kind == client.AtTime {
@@ -74,28 +75,44 @@ func (f *consumeFlags) watchGaps(ctx context.Context, topic string, spans map[in
 		}
 		asked.Ranges = append(asked.Ranges, r)
 	}
-	f.gaps.asked = asked
-	if !f.exitAtEnd && f.count == 0 && f.last == 0 && f.from.Kind != client.AtLatest {
-		if missing, err := ops.DescribeGaps(ctx, f.Flags, topic, asked); err == nil && missing != "" {
-			f.Notef("warning: %s", missing)
-		}
-	}
+	f.findGaps(ctx, topic, asked)
 }
 
-// watchGapsOfGroup notes what the group has yet to read.
-func (f *consumeFlags) watchGapsOfGroup(from, ends map[int32]int64) {
-	f.gaps.asked.Times = ops.AllTimes
+// watchGapsOfGroup looks for gaps in what the group has yet to read.
+func (f *consumeFlags) watchGapsOfGroup(ctx context.Context, topic string, from, ends map[int32]int64) {
+	asked := ops.Selection{Times: ops.AllTimes}
 	for p, end := range ends {
-		f.gaps.asked.Ranges = append(f.gaps.asked.Ranges, ops.Range{Partition: p, From: from[p], End: end})
+		asked.Ranges = append(asked.Ranges, ops.Range{Partition: p, From: from[p], End: end})
+	}
+	f.findGaps(ctx, topic, asked)
+}
+
+// findGaps asks before the read, because the bootstrap broker may be gone after a long one. A reader that keeps waiting
+// has no end at which it could fail, so it is warned now.
+func (f *consumeFlags) findGaps(ctx context.Context, topic string, asked ops.Selection) {
+	ends := f.exitAtEnd || f.count > 0
+	onlyNew := f.last > 0 || (f.from.Kind == client.AtLatest && f.group == "")
+	if !ends && onlyNew {
+		return
+	}
+	missing, err := ops.DescribeGaps(ctx, f.Flags, topic, asked)
+	if ends {
+		f.gaps.asked, f.gaps.missing = asked, missing
+	} else if err == nil && missing != "" {
+		f.Notef("warning: %s", missing)
 	}
 }
 
 // finishGaps returns the error that ended reading, or else whether the output may lack records because of a gap.
 func (f *consumeFlags) finishGaps(ctx context.Context, topic string, readErr error) error {
-	if readErr != nil || ctx.Err() != nil || len(f.gaps.asked.Ranges) == 0 {
+	missing := f.gaps.missing
+	if readErr != nil || ctx.Err() != nil || missing == "" {
 		return readErr
 	}
-	switch missing, _ := ops.DescribeGaps(ctx, f.Flags, topic, f.gaps.needed(f.count, f.last)); {
+	if f.count > 0 || f.last > 0 {
+		missing, _ = ops.DescribeGaps(ctx, f.Flags, topic, f.gaps.needed(f.count, f.last)) // the text names an error too
+	}
+	switch {
 	case missing == "":
 	case f.acceptGap:
 		f.Notef("warning: %s", missing)
