@@ -129,7 +129,7 @@ func (wf *warehouseFlags) status(
 		s.Warning = "after an accepted gap, the table may differ from its database; to repair it, " + rules.RepairRemedy
 	case s.Repair.Unproven:
 		s.Warning = rules.UnprovenWarning
-	case s.Mode == rules.Latest && rules.Gaps(s.Gaps).Has(rules.Expired):
+	case s.Mode == rules.Latest && rules.Gaps(s.Gaps).Has(rules.Expired, rules.NotCopied):
 		s.Warning = "a key whose last record was deleted before the table had it has no row, or an outdated one"
 	}
 	if cost := table.LastCommitCost(); cost.DurationMs > 0 {

@@ -163,6 +163,14 @@ func (s *session) checkMissingOffsets(ctx context.Context, chunk *source.Chunk) 
 	if hole == nil {
 		return nil
 	}
+	// An archive is never compacted, so a compacted topic gets no new gaps. Its many holes need not each cost a request.
+	var uncopied rules.Gaps
+	if p.cleanup == nil || !p.cleanup.Compacted {
+		err := s.retryStep(stepRead, func() (err error) { uncopied, err = s.topic.ArchiveGaps(ctx, *hole); return err })
+		if err != nil {
+			return err
+		}
+	}
 	if p.cleanup == nil {
 		err := s.retryStep(stepRead, func() error {
 			cleanup, err := s.topic.Cleanup(ctx)
@@ -178,8 +186,13 @@ func (s *session) checkMissingOffsets(ctx context.Context, chunk *source.Chunk) 
 	}
 	i := int(hole.Partition)
 	firstCopy := (i >= len(s.hadRead) || !s.hadRead[i]) && i < len(s.first.Ends) && hole.Offset < s.first.Ends[i]
+	// A new table of all records gets all that the archive has, so it only records the gaps.
+	if len(uncopied) > 0 && !s.AcceptGap && (!firstCopy || s.mode.KeepsLatest()) {
+		return uncopied
+	}
+	p.gaps = append(p.gaps, uncopied...)
 	switch harmless := p.to.HasEveryTombstone(*p.cleanup, time.Now()); {
-	case harmless && firstCopy:
+	case uncopied.Cover(*hole), harmless && firstCopy:
 	case s.mode.KeepsLatest():
 		return s.judgeHoleForLatest(*hole, harmless, firstCopy)
 	case harmless || firstCopy:

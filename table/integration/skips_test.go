@@ -144,3 +144,34 @@ func TestRestoredDisksStopTheTableAfterCompaction(t *testing.T) {
 	require.Contains(t, s.fails(1, "run", "users", "--keep-history", "--exit-at-end"), "cut at offset 1,")
 	require.Contains(t, s.copyAll("users", "--keep-history", "--accept-gap"), "added 2 rows")
 }
+
+func TestATableRecordsTheGapsOfAnArchive(t *testing.T) {
+	t.Parallel()
+	source, s := newSite(t, nil), newSite(t, nil)
+	source.cli("", "topic", "create", "events", "--config", "retention.ms=3153600000000")
+	copyUpTo := func(end int) {
+		s.cli("", "mirror", "create", "old", "--own-retention", "--source", source.broker.Addr)
+		kit.Eventually(t, waitTimeout, "the archive catches up", func() bool {
+			return strings.Contains(s.cli("", "mirror", "status", "-o", "json"), fmt.Sprintf(`"highWatermark":%d,`, end))
+		})
+		s.cli("", "mirror", "delete", "old")
+	}
+	source.produce(numbered("events", 0, 0, 2)...)
+	copyUpTo(2)
+	source.produce(numbered("events", 0, 2, 4)...)
+	source.cli("", "topic", "trim", "events", "--before", "4", "--execute")
+	copyUpTo(6)
+	run := []string{"run", "events", "--exit-at-end"}
+	require.NotContains(t, s.fails(0, run...), "compaction")
+
+	// The archive puts a marker at the only offset of this gap.
+	source.produce(numbered("events", 0, 6, 1)...)
+	source.cli("", "topic", "trim", "events", "--before", "7", "--execute")
+	copyUpTo(7)
+	require.Regexp(t, `archive has a gap at offsets 6 to 6 of partition 0.*--accept-gap`, s.fails(1, run...))
+	s.fails(0, append(run, "--accept-gap")...)
+	require.Equal(t, []map[string]any{
+		{"cause": "not_copied", "partition": 0.0, "offset": 2.0, "resume": 4.0},
+		{"cause": "not_copied", "partition": 0.0, "offset": 6.0, "resume": 7.0},
+	}, s.status("events").Gaps)
+}

@@ -17,7 +17,8 @@
 //     version is the truth, and the hint only helps readers.
 //   - T6 A failing registry, store, catalog or cluster makes the table wait, in bounded memory.
 //     It never makes a bad record. Other tables go on.
-//   - T7 A Gap stops the table, unless the operator accepts it. The table then records it.
+//   - T7 A Gap stops the table, unless the operator accepts it. The table then records it. The first
+//     copy of a table of all records records an archive's gaps without stopping.
 //   - T8 A table never holds retention back. Its position is copied to a group, and never read there.
 //   - T9 The writer merges small files and manifests, and expires snapshots. It deletes a file
 //     only if no snapshot has it and it is older than OrphanFileMinAge, or U6 demands it.

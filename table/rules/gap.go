@@ -17,6 +17,8 @@ const (
 	Recreated  GapCause = "recreated"   // another topic has the name now
 	Removed    GapCause = "removed"     // offsets that the table needs have no record, and may have held tombstones
 	RolledBack GapCause = "rolled_back" // the table may have been rolled back to a snapshot with unknown offsets
+	// NotCopied is a gap of an archive: its source deleted the offsets before they were copied.
+	NotCopied GapCause = "not_copied"
 	// SourceTruncated is Debezium's record of a TRUNCATE. It has no order with the records of other partitions.
 	SourceTruncated GapCause = "truncate"
 	// UnknownSchema is an envelope of Debezium whose schema id gives no schema. Its row could keep nothing of it (U7).
@@ -84,6 +86,13 @@ func (g Gap) String() string {
 	case Removed:
 		return fmt.Sprintf(
 			"compaction or a loss has removed records among offsets %d to %d of partition %d before the table had them; if one was a tombstone, the table does not show that its key is deleted",
+			g.Offset,
+			g.Resume-1,
+			g.Partition,
+		)
+	case NotCopied:
+		return fmt.Sprintf(
+			"the archive has a gap at offsets %d to %d of partition %d, because its source deleted records before they were copied",
 			g.Offset,
 			g.Resume-1,
 			g.Partition,
@@ -158,7 +167,7 @@ func (g Gap) Effect(mode Mode) string {
 	}
 	const reread = " from the log's start on, and then reads those records again; queries miss those rows until the writer has caught up"
 	switch g.Cause {
-	case Expired:
+	case Expired, NotCopied:
 		return "keeps the outdated row of each key whose last update or deletion was in the gap, and leaves out the keys that occur only there"
 	case OtherKeyForm, NewPartition, MovedKey:
 		return "keeps outdated and deleted rows beside the new ones"
@@ -186,6 +195,14 @@ func (gaps Gaps) With(gap Gap) Gaps {
 	}
 	gaps[i].Resume = gap.Resume
 	return gaps
+}
+
+// Cover reports whether the gaps have both ends of a hole.
+func (gaps Gaps) Cover(hole Gap) bool {
+	has := func(offset int64) bool {
+		return slices.ContainsFunc(gaps, func(g Gap) bool { return g.Offset <= offset && offset < g.Resume })
+	}
+	return has(hole.Offset) && has(hole.Resume-1)
 }
 
 // Has reports whether a gap has one of the causes.

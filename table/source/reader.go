@@ -365,7 +365,7 @@ func (r *Reader) decodeChunk(u *kmsg.FetchResponseTopicPartition) *Chunk {
 		if b.base >= next || b.next <= offset {
 			continue
 		}
-		if thinned := b.records < b.next-b.base; thinned || b.base > offset {
+		if thinned := b.records < b.next-b.base || b.fillsGap; thinned || b.base > offset {
 			chunk.Hole = cmp.Or(chunk.Hole, &rules.Gap{Cause: rules.Removed, Partition: i, Offset: offset})
 			chunk.Hole.Resume = b.base
 			if thinned {
@@ -406,11 +406,14 @@ type batchHeader struct {
 	base, next, records int64
 	epoch               int32
 	newestMs            int64
+	// fillsGap marks a marker without a time. An archive puts it at the offset of a record that it never got.
+	fillsGap bool
 }
 
 // limitBatchesToChunk truncates fetched batches after chunkRecordsMax records, and returns the kept headers and bytes.
 func limitBatchesToChunk(in []byte) (batches []batchHeader, _ []byte) {
 	const lengthAt, epochAt, magicAt, lastDeltaAt, maxTimestampAt, countAt, headerBytes = 8, 12, 16, 23, 35, 57, 61
+	const attributesAt, controlBit = 21, 0x20
 	at, records := 0, 0
 	for len(in)-at >= headerBytes && in[at+magicAt] == 2 {
 		if records >= chunkRecordsMax {
@@ -419,12 +422,14 @@ func limitBatchesToChunk(in []byte) (batches []batchHeader, _ []byte) {
 		header := in[at:]
 		base, count := int64(binary.BigEndian.Uint64(header)), int(binary.BigEndian.Uint32(header[countAt:]))
 		next := base + int64(binary.BigEndian.Uint32(header[lastDeltaAt:])) + 1
+		newestMs := int64(binary.BigEndian.Uint64(header[maxTimestampAt:]))
 		batches = append(batches, batchHeader{
 			base:     base,
 			next:     next,
 			records:  int64(count),
 			epoch:    int32(binary.BigEndian.Uint32(header[epochAt:])),
-			newestMs: int64(binary.BigEndian.Uint64(header[maxTimestampAt:])),
+			newestMs: newestMs,
+			fillsGap: binary.BigEndian.Uint16(header[attributesAt:])&controlBit != 0 && newestMs < 0,
 		})
 		records += count
 		at += epochAt + int(binary.BigEndian.Uint32(header[lengthAt:]))

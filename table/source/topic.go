@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/admin/client"
+	"strandline/admin/consume"
 	"strandline/table/rules"
 )
 
@@ -163,6 +164,26 @@ func (t Topic) Cleanup(ctx context.Context) (cleanup rules.Cleanup, _ error) {
 		}
 	}
 	return cleanup, nil
+}
+
+// ArchiveGaps returns the gaps of an archive that overlap a hole.
+func (t Topic) ArchiveGaps(ctx context.Context, hole rules.Gap) (gaps rules.Gaps, _ error) {
+	ctx, cancel := t.withTimeout(ctx)
+	defer cancel()
+	all, err := consume.TopicGaps(ctx, t.Conn, t.Name)
+	// Release 0.17 needs a right on the cluster. The hole then has no known cause.
+	if client.IsAuthorizationError(err) {
+		return nil, nil
+	}
+	offsets := consume.Range{Partition: hole.Partition, From: hole.Offset, End: hole.Resume}
+	for _, g := range consume.GapsIn(all, []consume.Range{offsets}) {
+		gap := rules.Gap{Cause: rules.NotCopied, Partition: g.Partition, Offset: int64(g.First), Resume: int64(g.Last) + 1}
+		if g.Offsets < gap.Resume-gap.Offset { // it stands for several, with records between them
+			gap.Offset, gap.Resume = max(gap.Offset, hole.Offset), min(gap.Resume, hole.Resume)
+		}
+		gaps = append(gaps, gap)
+	}
+	return gaps, err
 }
 
 // PublishPosition commits the table's offsets to its consumer group, so that lag monitoring tools can see them
