@@ -91,7 +91,8 @@ func TestAnArchiveKeepsItsRecordsWhateverItsSourceDoes(t *testing.T) {
 	switched := []string{"back", "follows", "kept"}
 	topics := append([]string{"ledger", "obsolete", "sums-repartition"}, switched...)
 	for _, topic := range topics {
-		source.CreateTopic(topic, 1, 1, "retention.ms=-1")
+		// The records have no keys, so the lag keeps compaction from removing them.
+		source.CreateTopic(topic, 1, 1, "retention.ms=-1", "min.compaction.lag.ms=3600000")
 		source.Write(topic, 0, "old")
 	}
 	source.CreateTopic("orders", 2, 1)
