@@ -42,7 +42,7 @@ var mirrorFindings = map[finding.Code]Finding{
 	codeMirrorCannotCopy: {
 		Text: "A mirror has been unable to copy for over a minute. What the source deletes meanwhile is lost.",
 		Remedy: "Mend the cause, and the copy continues by itself. `strandline mirror status` has all causes, " +
-			"and `strandline mirror alter` changes the source's address or login.",
+			"and `strandline mirror alter NAME` changes the source's address or login.",
 	},
 	codeMirrorIncomplete: {
 		Text:   "A mirror does not copy everything at present.",

@@ -112,6 +112,9 @@ func (o Observation) topicObstacle(t Topic) (code finding.Code, why string) {
 	switch {
 	case t.Stopped != "":
 		return CodeTopicStopped, t.Stopped
+	case !listed && t.DeletedAtSource:
+		return "source-lacks-topic",
+			"the source has deleted it; keep it with `mirror failover --topic`, or delete it here"
 	case !listed:
 		return "source-lacks-topic",
 			"the source does not list it; grant Read on it there, or keep it with `mirror failover --topic`; if its records may be lost, delete it here"

@@ -20,7 +20,7 @@ import (
 
 // The tests of remedies read a message as an operator does, carry it out, and compare the records that remain.
 
-const copyAgainOrKeep = "keep the topic with `strandline mirror failover --topic`, or delete the topic here to copy it again"
+const copyAgainOrKeep = "keep the topic with `strandline mirror failover old --topic [a-z-]+ --execute`, or delete the topic here to copy it again"
 
 func (s side) statusSays(pattern string) {
 	s.t.Helper()
@@ -93,7 +93,7 @@ func TestRemediesForASourceThatIsRestoredFromABackup(t *testing.T) {
 	source.CreateTopic("recreated", 1, 1)
 	here.Start()
 
-	here.statusSays("again, kept: .*lost or replaced records; " + copyAgainOrKeep)
+	here.statusSays("(?s)again: .*kept: .*lost or replaced records; " + copyAgainOrKeep)
 	here.requireCopiedAgain(source, "again", "a", "b", "x", "y")
 	here.requireKept("kept", "a", "b", "lost")
 	here.statusSays("recreated: .*created again at the source; " + copyAgainOrKeep)
@@ -183,7 +183,7 @@ func TestRemediesForWhatTheSourceHasCompactedUnseen(t *testing.T) {
 	source.Node(1).Restart(false) // a new leader epoch does not promise that markers were kept
 	here.Start()
 
-	here.statusSays("tombstone, tombstone-kept: .*raise delete.retention.ms at the source, then " + copyAgainOrKeep)
+	here.statusSays("(?s)tombstone: .*tombstone-kept: .*raise delete.retention.ms at the source, then " + copyAgainOrKeep)
 	source.run("topic alter tombstone --config delete.retention.ms=86400000")
 	here.requireCopiedAgain(source, "tombstone", values["tombstone"]...)
 	here.run("mirror failover old --topic tombstone-kept --execute")
@@ -235,7 +235,7 @@ func TestRemediesForASourceThatStaysShorter(t *testing.T) {
 			return t.State != mirror.TopicStopped
 		})
 	})
-	here.statusSays("again, kept: .*ends below offset 3 at the source, .*; " + copyAgainOrKeep)
+	here.statusSays("(?s)again: .*kept: .*ends below offset 3 at the source, .*; " + copyAgainOrKeep)
 	here.requireCopiedAgain(source, "again", "a")
 	here.requireKept("kept", "a", "lost", "too")
 }
@@ -271,7 +271,7 @@ func TestRemediesForASourceWithOtherBatches(t *testing.T) {
 	}
 	here.Start()
 
-	here.statusSays("again, kept: .*has other batches at the source around offset 1; " + copyAgainOrKeep)
+	here.statusSays("(?s)again: .*kept: .*has other batches at the source around offset 1; " + copyAgainOrKeep)
 	here.requireCopiedAgain(source, "again", "a", "b")
 	here.requireKept("kept", "a")
 }

@@ -118,7 +118,7 @@ func TestBrieflyKeptTombstoneIsNotMissedInSilence(t *testing.T) {
 			require.False(w.t, w.state().Compared, "a promotion must wait")
 			after(w)
 			w.requireStops("record at offset 3")
-			require.Equal(w.t, w.settings.CleanupPolicy.Compact(), strings.Contains(w.stopped, remedyRaiseRetention))
+			require.Equal(w.t, w.settings.CleanupPolicy.Compact(), strings.Contains(w.stopped, "raise delete.retention.ms"))
 		}
 	}
 	nothing := func(*world) {}

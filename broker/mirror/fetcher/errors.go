@@ -3,6 +3,7 @@ package fetcher
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -36,12 +37,17 @@ func (e noRoomError) Error() string {
 }
 
 // stopError says why a topic can never continue (mirror M5), and names the remedy.
-type stopError string
+type stopError struct{ why, remedy string }
 
-func (e stopError) Error() string { return string(e) }
+func (e stopError) Error() string { return e.why }
+
+// reason returns the text for the status, in which the remedy's commands are whole.
+func (e stopError) reason(mirror, topic string) string {
+	return e.why + "; " + strings.NewReplacer("{mirror}", mirror, "{topic}", topic).Replace(e.remedy)
+}
 
 const (
-	remedyCopyAgain      = "keep the topic with `strandline mirror failover --topic`, or delete the topic here to copy it again"
+	remedyCopyAgain      = "keep the topic with `strandline mirror failover {mirror} --topic {topic} --execute`, or delete the topic here to copy it again"
 	remedyRaiseRetention = "raise delete.retention.ms at the source, then " + remedyCopyAgain
 	// Keeping the topic is no remedy here: it would lack all records after the transaction.
 	remedyPauseCompaction = "pause compaction at the source until the copy has caught up, with a min.compaction.lag.ms above the age of the " +
@@ -62,7 +68,7 @@ func adviceToSave(topic string, tiered bool) string {
 }
 
 func stopf(remedy, format string, args ...any) error {
-	return stopError(fmt.Sprintf(format, args...) + "; " + remedy)
+	return stopError{fmt.Sprintf(format, args...), remedy}
 }
 
 func isTooLarge(err error) bool {

@@ -76,6 +76,9 @@ func (c *copier) batchesPast(l *fetchLoop, gap request.OffsetRange) ([]byte, err
 		if len(a.Records) == 0 {
 			return nil, errNoRecords
 		}
+		if err := c.noteCompacted(a); err != nil {
+			return nil, err
+		}
 		return a.FromLogStart(gap.To)
 	}
 	markers, err := mirror.GapMarkers(open, gap)
