@@ -99,8 +99,23 @@ func (s *Search) Failure() error {
 	}
 	for _, t := range s.terms {
 		if t.condition != nil && t.condition.Misread() != nil {
-			return fmt.Errorf("the condition %s fits no record: %w", output.ShellQuote(t.text), t.condition.Misread())
+			return fmt.Errorf(
+				"the condition %s fits no record as it is written: %w",
+				output.ShellQuote(t.text),
+				t.condition.Misread(),
+			)
 		}
 	}
 	return nil
+}
+
+// AbsentFields returns the paths of the conditions for which no record has had a value. Such a path may be mistyped,
+// but a rare field looks the same, so that is no Failure.
+func (s *Search) AbsentFields() (paths []string) {
+	for _, t := range s.terms {
+		if c := t.condition; c != nil && !c.fitted && c.misfit == nil && !s.found && c.read {
+			paths = append(paths, c.Path)
+		}
+	}
+	return paths
 }

@@ -29,6 +29,7 @@ func TestWhatASearchCannotReadSpoilsItsResult(t *testing.T) {
 		{"field", "n=7", `{"n":"a"} `, false, false, ""},
 		{"field", "n=7", "", false, false, ""},
 		{"field", "n>6", `{"n":"a"}`, false, false, "fits no record"},
+		{"field", "n=7", `{"n":null}`, false, false, ""},
 		{"value", "7", framed, true, false, "no schema 42"},
 		{"", "7", framed, true, false, "no schema 42"},
 		{"", "7", "\x00\x00\x00\x07", false, false, "'00 00 00 07' as an integer"},
@@ -59,5 +60,20 @@ func TestABinaryHeaderCountsOnlyIfTheTextNamesIt(t *testing.T) {
 		require.NoError(t, err)
 		require.False(t, s.Matches(nil, nil, headers))
 		require.Equal(t, fails, s.Failure() != nil && strings.Contains(s.Failure().Error(), "as an integer"), text)
+	}
+}
+
+func TestAConditionThatMeansSomethingElseFails(t *testing.T) {
+	const record = `{"state":"paid","created":"2026-01-31T08:00:00Z","payload":"{\"a\":1}","first name":null}`
+	for text, want := range map[string]error{
+		"created>now-1h": errNoDate, "created>01/05/2027": errNoDate, "created>2026-02": nil,
+		"payload.a=1": errBelowValue, "state~pa.+": errOddOperand, "state~/paid/": errOddOperand,
+		"state=pai?": errOddOperand, "first name=Bob": nil, "last name=Bob": errOddPath, "stat=paid": nil,
+	} {
+		s, err := New("field", []string{text}, nil)
+		require.NoError(t, err)
+		s.Matches(nil, []byte(record), noHeaders)
+		require.ErrorIs(t, s.Failure(), want, text)
+		require.Equal(t, text == "stat=paid" || text == "first name=Bob", len(s.AbsentFields()) == 1, text)
 	}
 }
