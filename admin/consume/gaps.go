@@ -165,5 +165,8 @@ func (g gapTimes) mayHave(times Times) bool {
 	if i := slices.IndexFunc(after, func(millis int64) bool { return len(before) == 0 || millis >= before[0] }); i >= 0 {
 		newest = after[i]
 	}
+	// A late record on the far side shows that the gap may have had one as late, and likewise for an early one.
+	oldest = slices.Min(append([]int64{oldest}, after...))
+	newest = slices.Max(append([]int64{newest}, before...))
 	return max(times.From, oldest) <= min(times.Until-1, newest)
 }

@@ -34,6 +34,11 @@ func TestAGapHasTheTimesBetweenItsNeighbours(t *testing.T) {
 		"a record from the future precedes": {
 			gapTimes{before: []int64{90, 10}, after: []int64{50, 60}}, []Times{{30, 40}, {95, 99}}, []Times{{0, 10}},
 		},
+		"records are out of order around it": {
+			gapTimes{before: []int64{20, 55, 10}, after: []int64{50, 15}},
+			[]Times{{14, 16}, {52, 54}},
+			[]Times{{0, 15}, {56, 70}},
+		},
 		"at the log's end":   {gapTimes{before: []int64{20}}, []Times{{900, 999}}, []Times{{0, 20}}},
 		"at the log's start": {gapTimes{after: []int64{50}}, []Times{{0, 1}}, []Times{{51, 70}}},
 		"unread":             {gapTimes{}, []Times{{0, 1}, {900, 999}}, nil},

@@ -10,6 +10,7 @@ import (
 
 	"strandline/admin/client"
 	"strandline/admin/output"
+	"strandline/broker/mirror"
 	"strandline/internal/cluster"
 	"strandline/tiering/history"
 	"strandline/tiering/recovery"
@@ -122,6 +123,7 @@ func newPlan(r Request, t *recovery.PastTopic, now present, ownStore bool) *Plan
 		rewritten = rewritten || part.Floor > 0
 		storeLags = storeLags || logStart > max(part.LogStart, part.UploadedEnd)
 	}
+	p.addGaps(now.gaps)
 	p.warnOfLastWrites()
 	if later > 0 {
 		p.warn("--until now adds %s from later uploads", output.Pluralize(later, "deleted offset"))
@@ -151,6 +153,17 @@ func newPlan(r Request, t *recovery.PastTopic, now present, ownStore bool) *Plan
 		p.warn("the topic has lost no record, so this is only a copy")
 	}
 	return p
+}
+
+// addGaps counts an archive's gaps among the returning offsets as losses. The new topic would look complete.
+func (p *Plan) addGaps(gaps mirror.Gaps) {
+	for _, g := range gaps {
+		offsets := history.OffsetRange{From: g.First, To: g.Last + 1}
+		if int(g.Partition) < len(p.Partitions) && len(p.Partitions[g.Partition].Returns.within(offsets)) > 0 {
+			p.Lost = append(p.Lost, fmt.Sprintf("the archive lacks the offsets %s, and the new topic will not record that",
+				mirror.Gaps{g}))
+		}
+	}
 }
 
 // warnOfLastWrites says what is uncertain about the records that were not in the store at the chosen time.

@@ -10,8 +10,10 @@ import (
 
 	"strandline/admin/client"
 	"strandline/admin/configfile"
+	"strandline/admin/consume"
 	"strandline/admin/report"
 	"strandline/admin/usage"
+	"strandline/broker/mirror"
 	"strandline/internal/cluster"
 	"strandline/metadata/config"
 	"strandline/tiering/location"
@@ -142,6 +144,7 @@ type present struct {
 	deleted bool
 	// starts and ends lack the partitions whose offsets the cluster does not tell.
 	starts, ends map[int32]cluster.Offset
+	gaps         mirror.Gaps
 }
 
 func (s *Source) readPresent(ctx context.Context, name string, id cluster.TopicID) (present, error) {
@@ -159,8 +162,10 @@ func (s *Source) readPresent(ctx context.Context, name string, id cluster.TopicI
 	case err != nil:
 		return now, err
 	}
-	err = s.client.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
+	err = s.client.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
 		// An offline partition must not stop the restore.
+		adm := conn.Admin()
+		now.gaps, _ = consume.TopicGaps(ctx, conn, name)
 		starts, _ := adm.ListStartOffsets(ctx, name)
 		ends, _ := adm.ListEndOffsets(ctx, name)
 		now.starts = answeredOffsets(starts[name])

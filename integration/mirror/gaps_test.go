@@ -64,6 +64,7 @@ func TestAReadThatMayTouchAGapFails(t *testing.T) {
 	check(archive, "--last 4", 4, 1)
 	check(archive, "--group g --exit-at-end", 6, 1)
 	check(archive, "--group g --exit-at-end", 0, 0)
+	check(archive, "--group dated --offset 2020-01-09 --until 2020-01-11", 0, 1)
 
 	report, _, _ := archive.Node(1).CLI("", "doctor")
 	require.Contains(t, report, gap)
@@ -89,6 +90,13 @@ func TestAReadThatMayTouchAGapFails(t *testing.T) {
 		return code == 1 && strings.Contains(stderr, "9 to 11 of partition 0")
 	})
 
+	restore := "topic restore orders --as-of now --to saved --execute --set remote.store.url=" + store
+	plan, refusal := archive.exits(1, restore)
+	require.Contains(t, plan+refusal, gap)
+	archive.run(restore + " --accept-loss")
+
+	archive.run("topic trim orders --before 2020-01-05 --execute")
+	check(archive, "--offset 2020-01-09 --until 2020-01-11", 0, 1)
 	archive.run("topic trim orders --before 6 --execute")
 	check(archive, "--until 9", 3, 0)
 }

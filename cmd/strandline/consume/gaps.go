@@ -79,10 +79,18 @@ func (f *consumeFlags) watchGaps(ctx context.Context, topic string, spans map[in
 }
 
 // watchGapsOfGroup looks for gaps in what the group has yet to read.
-func (f *consumeFlags) watchGapsOfGroup(ctx context.Context, topic string, from, ends map[int32]int64) {
+func (f *consumeFlags) watchGapsOfGroup(
+	ctx context.Context,
+	topic string,
+	unread map[int32]offsetSpan,
+	byTime map[int32]bool,
+) {
 	asked := ops.Selection{Times: ops.AllTimes}
-	for p, end := range ends {
-		asked.Ranges = append(asked.Ranges, ops.Range{Partition: p, From: from[p], End: end})
+	for p, s := range unread {
+		if byTime[p] { // a time in a gap stands for the offset after it
+			s.from--
+		}
+		asked.Ranges = append(asked.Ranges, ops.Range{Partition: p, From: s.from, End: s.end})
 	}
 	f.findGaps(ctx, topic, asked)
 }
