@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/broker/mirror"
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 	"strandline/metadata/config"
@@ -131,4 +132,13 @@ func TestUndecodableRecordsAreSkippedOnlyAsAnAcceptedLoss(t *testing.T) {
 	b.acceptLoss = true
 	require.NoError(t, b.add(stored, history.OffsetRange{To: 99}))
 	require.EqualValues(t, 1, b.skipped)
+}
+
+func TestAGapAmongTheReturningOffsetsIsALoss(t *testing.T) {
+	p := &Plan{Bytes: 1, Partitions: []PlanPartition{{Returns: Ranges{{From: 100, To: 300}}}}}
+	p.addGaps(mirror.Gaps{{First: 0, Last: 99, Offsets: 100}, {Partition: 1, First: 100, Last: 199, Offsets: 100}})
+	require.NoError(t, p.Refusal())
+	p.addGaps(mirror.Gaps{{First: 150, Last: 199, Offsets: 50}})
+	require.ErrorContains(t, p.Refusal(), "--accept-loss")
+	require.Contains(t, p.Lost[0], "150 to 199 of partition 0")
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/broker/mirror"
 	"strandline/broker/storage/recordbatch"
 	"strandline/broker/storage/retention"
 )
@@ -47,4 +48,15 @@ func TestABatchThatCannotBeReadMayBeNew(t *testing.T) {
 	check := newAgeCheck([]PartitionTrim{{New: 1}}, retention.EarliestTimestamp+1)
 	require.False(t, check.visit(0, garbled))
 	require.ErrorContains(t, check.refusal, "cannot be read")
+}
+
+func TestATrimByTimeEndsBeforeAGapThatPrecedesItsFirstKeptRecord(t *testing.T) {
+	gaps := mirror.Gaps{
+		{Partition: 0, First: 100, Last: 199, Offsets: 100},
+		{Partition: 1, First: 100, Last: 199, Offsets: 40}, // several gaps, with records between them
+	}
+	cuts := []PartitionTrim{{New: 200}, {New: 201}, {New: 100}, {Old: 150, New: 200}, {Partition: 1, New: 200}}
+	keepGaps(cuts, gaps)
+	require.Equal(t,
+		[]PartitionTrim{{New: 100}, {New: 201}, {New: 100}, {Old: 150, New: 150}, {Partition: 1, New: 200}}, cuts)
 }
