@@ -95,6 +95,7 @@ const (
 	OneLogDir    Disk = "one log directory"
 	AllLogDirs   Disk = "all log directories"
 	AllDisks     Disk = "all disks"
+	TopicFiles   Disk = "one topic's files" // those of Fault.Topic
 )
 
 // Fault is one fault on one node.

@@ -86,6 +86,12 @@ func (c *cutRun) playEpisode(number int) {
 	}
 	c.writePlain(10)
 	time.Sleep(pollEvery)
+	lossy := number%2 == 0
+	if lossy && len(c.nodes) > 1 { // otherwise the sync of each second would save most markers on some replica
+		for _, node := range c.nodes {
+			c.inject(Fault{Kind: HangDisk, Node: node, Disk: TopicFiles, Topic: c.p.name, SyncsOnly: true})
+		}
+	}
 	for _, p := range producers {
 		c.beforeFault(p)
 	}
@@ -102,7 +108,6 @@ func (c *cutRun) playEpisode(number int) {
 		before = append(before, history.Record{Offset: c.writePlain(10) - 1})
 	}
 
-	lossy := number%2 == 0
 	c.strike(lossy)
 	early := c.fetchOffsets() // perhaps before the election
 	for _, p := range producers {

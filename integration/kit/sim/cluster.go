@@ -236,6 +236,7 @@ func (c *Cluster) Inject(f chaos.Fault) {
 			chaos.OneLogDir:    c.anyLogDir(),
 			chaos.AllLogDirs:   logsRoot,
 			chaos.AllDisks:     "/",
+			chaos.TopicFiles:   logsRoot,
 		}
 		m.setStall(&stall{Fault: f, dir: dirs[f.Disk], over: make(chan struct{})})
 	case chaos.FailDisk:

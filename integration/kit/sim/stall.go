@@ -50,6 +50,9 @@ func (s *stall) covers(op disktest.Op) bool {
 	if !strings.HasPrefix(op.Name, s.dir) || (s.SyncsOnly && !syncs) {
 		return false
 	}
+	if s.Disk == chaos.TopicFiles {
+		return strings.Contains(op.Name, "/"+s.Topic+"-")
+	}
 	if isRaftWAL, _ := path.Match(metadataDir+"/raft/*.log", op.Name); isRaftWAL {
 		return syncs || op.Kind == disktest.OpWriteAt
 	}
