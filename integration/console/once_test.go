@@ -259,7 +259,11 @@ func TestASearchFindsWhatThePageShows(t *testing.T) {
 	for shown := range strings.SplitSeq(b.Text("#rows summary bdi"), "\n") {
 		b.Fill("[name=q]", shown)
 		b.Follow(".browse button")
-		b.See("#scan", "Done", "1 found")
+		verdict := "Incomplete" // a text may hide in the record whose schema is unknown
+		if strings.HasPrefix(shown, "00 00") {
+			verdict = "Done"
+		}
+		b.See("#scan", verdict, "1 found")
 		require.Equal(t, shown, b.Text("#rows summary bdi"))
 	}
 	require.Equal(t, 1, strings.Count(runShownCommand(t, b), "\n"))
