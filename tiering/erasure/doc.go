@@ -1,0 +1,4 @@
+// Package erasure is the brokers' side of `topic erase`.
+//
+// Goroutines: none.
+package erasure
