@@ -34,7 +34,12 @@ type Comparison struct {
 // Either side may have compacted its log. So one log may lack a marker, a tombstone, an aborted record, and a record
 // whose key has a later committed record. A compacted topic may also lack a record without a key. The source is read
 // past end only to find such later records.
-func CompareLogs(ours, theirs Records, end cluster.Offset, compacted bool) (Comparison, error) {
+//
+// Our log may also lack any record below erasedEnd, unless the topic is compacted. An erasure may run meanwhile, so
+// erasedEnd is called after the read that has shown a record to be missing.
+func CompareLogs(
+	ours, theirs Records, end cluster.Offset, compacted bool, erasedEnd func() cluster.Offset,
+) (Comparison, error) {
 	nextOurs, stopOurs := iter.Pull2(ours)
 	defer stopOurs()
 	nextTheirs, stopTheirs := iter.Pull2(theirs)
@@ -63,7 +68,7 @@ func CompareLogs(ours, theirs Records, end cluster.Offset, compacted bool) (Comp
 			u.add(our, true)
 			our, ourErr, haveOurs = nextOurs()
 		case !haveOurs || their.Offset < our.Offset:
-			u.add(their, their.Offset < end)
+			u.add(their, their.Offset < end && (compacted || their.Offset >= erasedEnd()))
 			their, theirErr, haveTheirs = nextTheirs()
 		case our != their:
 			result.Different = our.Offset

@@ -59,11 +59,12 @@ func TestCompareLogsAllowsOnlyWhatCompactionExplains(t *testing.T) {
 		{"an open transaction replaces nothing", "a=1", ". *a=2", Comparison{false, -1, 0}},
 		{"no key", "=1", ". a=1", Comparison{false, -1, -1}},
 	} {
-		got, err := CompareLogs(logOf(c.ours), logOf(c.theirs), cluster.Offset(len(strings.Fields(c.ours))), true)
+		got, err := CompareLogs(logOf(c.ours), logOf(c.theirs), cluster.Offset(len(strings.Fields(c.ours))), true,
+			erasedBelow(9))
 		require.NoError(t, err)
 		require.Equal(t, c.want, got, c.name)
 	}
-	got, err := CompareLogs(logOf("=1"), logOf(". =1"), 1, false)
+	got, err := CompareLogs(logOf("=1"), logOf(". =1"), 1, false, erasedBelow(0))
 	require.NoError(t, err)
 	require.Zero(t, got.Unmatched, "only compaction removes records without a key")
 }
@@ -71,8 +72,30 @@ func TestCompareLogsAllowsOnlyWhatCompactionExplains(t *testing.T) {
 func TestCompareLogsFailsWithEitherLog(t *testing.T) {
 	broken := errors.New("broken")
 	failing := func(yield func(Fingerprint, error) bool) { yield(Fingerprint{}, broken) }
-	_, err := CompareLogs(failing, logOf("a=1"), 1, true)
+	_, err := CompareLogs(failing, logOf("a=1"), 1, true, erasedBelow(0))
 	require.ErrorIs(t, err, broken)
-	_, err = CompareLogs(logOf("a=1"), failing, 1, true)
+	_, err = CompareLogs(logOf("a=1"), failing, 1, true, erasedBelow(0))
 	require.ErrorIs(t, err, broken)
+}
+
+func erasedBelow(end cluster.Offset) func() cluster.Offset {
+	return func() cluster.Offset { return end }
+}
+
+func TestCompareLogsAllowsErasedRecordsOnlyHereAndBelowTheFloor(t *testing.T) {
+	for _, c := range []struct {
+		name, ours, theirs string
+		want               Comparison
+	}{
+		{"erased here", ". . c=1", "a=1 =1 c=1", Comparison{true, -1, -1}},
+		{"erased on both sides", ". b=1 c=1", ". b=1 c=1", Comparison{true, -1, -1}},
+		{"missing at the floor", ". b=1 . d=1", "a=1 b=1 c=1 d=1", Comparison{true, -1, 2}},
+		{"missing at the source", "a=1 b=1 c=1", ". b=1 c=1", Comparison{true, -1, 0}},
+		{"different below the floor", ". b=1 c=1", "a=1 b=2 c=1", Comparison{false, 1, -1}},
+	} {
+		end := cluster.Offset(len(strings.Fields(c.ours)))
+		got, err := CompareLogs(logOf(c.ours), logOf(c.theirs), end, false, erasedBelow(2))
+		require.NoError(t, err)
+		require.Equal(t, c.want, got, c.name)
+	}
 }

@@ -197,7 +197,7 @@ func (s *session) checkMissingOffsets(ctx context.Context, chunk *source.Chunk) 
 		return s.judgeHoleForLatest(*hole, harmless, firstCopy)
 	case harmless || firstCopy:
 		if !s.warnedOfHoles {
-			s.log.Warn("the log has lost records before the table had them, as by compaction",
+			s.log.Warn("the log has lost records before the table had them, as by compaction or an erasure",
 				"partition", i, "from", hole.Offset, "to", hole.Resume-1)
 			s.warnedOfHoles = true
 		}

@@ -85,7 +85,7 @@ func (g Gap) String() string {
 		)
 	case Removed:
 		return fmt.Sprintf(
-			"compaction or a loss has removed records among offsets %d to %d of partition %d before the table had them; if one was a tombstone, the table does not show that its key is deleted",
+			"compaction, an erasure or a loss has removed records among offsets %d to %d of partition %d before the table had them; if one was a tombstone, the table does not show that its key is deleted",
 			g.Offset,
 			g.Resume-1,
 			g.Partition,

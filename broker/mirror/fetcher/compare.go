@@ -91,7 +91,8 @@ func (c *copier) compareFrom(l *fetchLoop, from cluster.Offset) (shared bool, er
 	if c.keepsTombstonesBriefly() {
 		remedy = remedyRaiseRetention
 	}
-	result, err := mirror.CompareLogs(c.ourRecords(from), c.sourceRecords(l, from), c.log.LogEndOffset(), compacted)
+	result, err := mirror.CompareLogs(
+		c.ourRecords(from), c.sourceRecords(l, from), c.log.LogEndOffset(), compacted, c.log.Floor)
 	switch {
 	case errors.Is(err, mirror.ErrTooManyDifferences):
 		err = stopf(remedy, "partition %d cannot be compared with the source: %v", c.id.Partition, err)

@@ -148,3 +148,42 @@ func TestUndoneDeletionIsReported(t *testing.T) {
 		require.EqualValues(t, 2, w.state().Undeleted)
 	})
 }
+
+func TestErasedRecordsNeitherStopTheCopyNorReturn(t *testing.T) {
+	// Each case erases the record at offset 3, and then has the whole log compared.
+	erased := func(floor cluster.Offset, erase, check func(*world)) func(*world, *batches) {
+		return func(w *world, theirs *batches) {
+			w.settings = config.Topic{CleanupPolicy: config.CleanupDelete, OwnRetention: true}
+			theirs.writeKey("user-7", []byte("v"))
+			theirs.write("d")
+			w.requireCaughtUp()
+			erase(w)
+			w.ours[0].floor = floor
+			theirs.write("e", "f")
+			theirs.remove(5) // a gap in an answer makes a full comparison due
+			check(w)
+		}
+	}
+	goesOn := func(w *world) {
+		w.pass(time.Minute)
+		require.Empty(w.t, w.stopped)
+		require.True(w.t, w.state().Compared)
+		require.Equal(w.t, w.theirs[0].end(), w.ours[0].end())
+		require.NotContains(w.t, string(slices.Concat(w.ours[0].all...)), "user-7")
+		require.EqualValues(w.t, 1, w.state().Skipped, "only the source's gap counts")
+	}
+	remove := func(w *world) { w.ours[0].remove(3) }
+	runAll(t, map[string]func(*world, *batches){
+		"below the floor": erased(4, remove, goesOn),
+		"with the last record, before a new leader": erased(5, func(w *world) {
+			remove(w)
+			w.ours[0].empty(4)
+			w.m.assign(0, nil)
+			w.assign(0)
+		}, goesOn),
+		"at the floor": erased(3, remove, func(w *world) {
+			w.pass(time.Minute)
+			require.Contains(w.t, w.stopped, "only one cluster has the record at offset 3")
+		}),
+	})
+}

@@ -26,6 +26,8 @@ type leaderLog interface {
 	Leading() (cluster.LeaderEpoch, bool)
 	LogStartOffset() cluster.Offset
 	LocalLogStartOffset() cluster.Offset
+	// Floor is the end of the rewritten objects. Every erased record lies below it.
+	Floor() cluster.Offset
 	HighWatermark() cluster.Offset
 	LogEndOffset() cluster.Offset
 	Settings() config.Topic
@@ -52,6 +54,11 @@ func (l replicaLog) Ready() error {
 }
 
 func (l replicaLog) Append(records []byte) (int, error) { return l.MirrorWriter.Append(records) }
+
+func (l replicaLog) Floor() cluster.Offset {
+	sum, _ := l.fetchers.cfg.Metadata.Catalog().Summary(l.TopicPartition())
+	return sum.Floor
+}
 
 func (l replicaLog) OpenTxns() []producerstate.OpenTxn {
 	if count, _ := l.Partition.OpenTxns(); count == 0 {
