@@ -72,11 +72,12 @@ func (h *history) newestOriginal(ctx context.Context, rivals []manifest.SegmentN
 			continue
 		}
 		f := x.Footer()
-		if f.Rewritten || f.Imported || f.Base != name.Base || f.Segment != name.ID {
+		rival := inventory.NewCandidate(inventory.SegmentOfIndex(h.w.Layout, key, x), f.Created.UnixMilli())
+		if isCompacted(rival) || f.Base != name.Base || f.Segment != name.ID {
 			continue
 		}
-		if createdMs := f.Created.UnixMilli(); o.segment == nil || createdMs > o.segment.Rank {
-			o.segment = inventory.NewCandidate(inventory.SegmentOfIndex(h.w.Layout, key, x), createdMs)
+		if o.segment == nil || rival.Rank > o.segment.Rank {
+			o.segment = rival
 		}
 	}
 	if o.segment != nil {

@@ -184,7 +184,7 @@ func (h *history) addUploads(ctx context.Context, p *PastPartition, m *manifest.
 		}
 		added = append(added, s)
 	}
-	if len(added) > 0 && (SetsCompact(m.Configs) || m.Floor > p.end) {
+	if len(added) > 0 && (SetsCompact(m.Configs) || slices.ContainsFunc(added, isCompacted)) {
 		p.CompactedLater = true
 	}
 	p.add(&View{Start: v.Start, End: v.End, Segments: added})

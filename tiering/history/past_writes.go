@@ -122,7 +122,7 @@ func (e *earlierWrites) addListed(ctx context.Context, s *inventory.CandidateSeg
 	if e.done() || s.End <= e.p.end {
 		return
 	}
-	if object := s.Unpack().Object; object.Rewritten || object.Imported {
+	if isCompacted(s) {
 		e.addCompacted(ctx, s)
 		return
 	}
@@ -136,6 +136,13 @@ func (e *earlierWrites) addListed(ctx context.Context, s *inventory.CandidateSeg
 		}
 	}
 	e.skip(s, err)
+}
+
+// isCompacted reports whether compaction has made an object. An erasure's output counts as the upload itself, because
+// its records must not return and it lacks no others.
+func isCompacted(s *inventory.CandidateSegment) bool {
+	object := s.Unpack().Object
+	return object.Imported || (object.Rewritten && !manifest.IsErasure(s.ID()))
 }
 
 // addCompacted prefers the uploads that s has replaced, because s may lack values that were the latest at that time.

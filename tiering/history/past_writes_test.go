@@ -93,6 +93,22 @@ func TestAPastTopicPrefersUploadsToTheirCompactedForm(t *testing.T) {
 	require.ErrorContains(t, p.Losses[0], "from offsets 2 to 2")
 }
 
+func TestAPastTopicTakesAnErasureForTheUpload(t *testing.T) {
+	s := inventorytest.NewSource(t)
+	expired := s.Erase(s.Stamped(0, 600, 10, 20), 0, 640, 10)
+	live := s.Erase(s.Stamped(2, 600, 30, 40), 0, 650, 30)
+	m := s.ManifestOf(1, 700, live)
+	m.Generation = 2
+	m.Floor = 4
+	s.Write(m)
+	for _, r := range []history.PastRequest{{AsOfMs: 500}, {AsOfMs: 15, UntilMs: 700}} {
+		p := readPast(s, r)
+		require.Equal(t, []string{expired.Key, live.Key}, keysOfPast(p))
+		require.Empty(t, p.Losses)
+		require.False(t, p.CompactedLater)
+	}
+}
+
 func TestAMissingUploadIsALossOnlyIfItHeldEarlierWrites(t *testing.T) {
 	s := inventorytest.NewSource(t)
 	first, gone, last := s.Stamped(0, 90, 10), s.Stamped(1, 600, 300), s.Stamped(2, 600, 400)

@@ -22,6 +22,9 @@
 //     chosen manifest's version, and the objects that differ from it. Carrying it out reads that
 //     manifest again, and stops if it is gone. Only an attachment may then take a later one.
 //     A loaded partition keeps its segments packed, and without their keys (candidate.go).
+//   - N5 The latest output of an erasure (manifest.MarkErasure) takes the place of the other objects with its
+//     records, unless the catalog or a later leader's manifest rules it out. The recovery then begins a new
+//     generation, and writes its manifest before it changes the catalog. So N1 holds after an interruption.
 //
 // Goroutines: a PartitionWalk has a bounded number, which end with Run.
 //

@@ -97,7 +97,7 @@ func (p *LoadedPartition) ReadObjects(
 		}
 		p.Sizes.Delete(last.Key)
 	}
-	p.Ahead = p.ReplacesCatalog ||
+	p.Ahead = p.ReplacesCatalog || p.erasedInputIsGone ||
 		(p.Manifest != nil && (p.Manifest.LogStart > p.Summary.LogStart || p.manifestEnd() > p.Summary.RemoteEnd))
 	for _, seg := range p.Segments {
 		if p.Ahead {
@@ -110,7 +110,10 @@ func (p *LoadedPartition) ReadObjects(
 		// An announced upload is normally repeated, and its object deleted. Without the local segment, that would lose it.
 		p.Ahead = !announced || seg.End <= gapEnd
 	}
-	if !p.Ahead && len(p.Segments) > 0 {
+	if p.Ahead {
+		return p.adoptErasures(w.Layout, known)
+	}
+	if len(p.Segments) > 0 {
 		// Restore nothing: the catalog already knows these objects as running or abandoned uploads.
 		p.RecoveredChain = RecoveredChain{
 			SegmentChain: SegmentChain{Start: p.Summary.LogStart},

@@ -5,8 +5,10 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"iter"
 
 	"strandline/internal/cluster"
+	"strandline/metadata/catalog"
 	"strandline/metadata/request"
 	"strandline/tiering/manifest"
 )
@@ -96,4 +98,31 @@ func (o ChainOutline) Replay(ctx context.Context, w manifest.Writer, add func(re
 		}
 	}
 	return fmt.Errorf("%w: manifest %s has no segment at offset %d", ErrStoreChanged, m.Version, next)
+}
+
+// ManifestSegments yields the segments of the chain, in order, as entries of a new manifest.
+func (o ChainOutline) ManifestSegments(ctx context.Context, w manifest.Writer) iter.Seq2[manifest.Segment, error] {
+	return func(yield func(manifest.Segment, error) bool) {
+		stopped := errors.New("the reader has stopped")
+		err := o.Replay(ctx, w, func(s request.RestoredSegment) error {
+			s.FilteredAt = min(s.FilteredAt, o.end) // as in Restoration.Run
+			if !yield(manifestEntryOf(s), nil) {
+				return stopped
+			}
+			return nil
+		})
+		if err != nil && !errors.Is(err, stopped) {
+			yield(manifest.Segment{}, err)
+		}
+	}
+}
+
+func manifestEntryOf(s request.RestoredSegment) manifest.Segment {
+	return manifest.FromCatalog(catalog.Segment{
+		SegmentSpan: s.SegmentSpan,
+		Object:      s.Object,
+		FilteredAt:  s.FilteredAt,
+		Generation:  s.Generation,
+		UploadedMs:  s.UploadedMs,
+	})
 }

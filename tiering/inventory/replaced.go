@@ -29,7 +29,7 @@ type unlistedObjects struct {
 	staying int
 }
 
-// ClassifyUnreferencedObjects finds the unreferenced objects that compaction has replaced. If thorough is set, it
+// ClassifyUnreferencedObjects finds the unreferenced objects that a rewrite has replaced. If thorough is set, it
 // verifies each replacement in full before it marks the objects that it covers for deletion.
 func (p *LoadedPartition) ClassifyUnreferencedObjects(
 	ctx context.Context, w manifest.Writer, known watch.Catalog, thorough bool, onProgress func(),
@@ -54,7 +54,7 @@ func (p *LoadedPartition) ClassifyUnreferencedObjects(
 		p.staying++
 		i := sort.Search(len(p.Segments), func(i int) bool { return p.Segments[i].End > base })
 		// Give nothing to the sweeper if the partition has lost offsets (N2). An unlisted object may have their last copy.
-		if !p.ReplacesCatalog || len(p.Lost) > 0 || i == len(p.Segments) {
+		if !p.beginsGeneration() || len(p.Lost) > 0 || i == len(p.Segments) {
 			continue
 		}
 		if s := p.Segments[i].Unpack(); s.Base <= base && (s.Object.Rewritten || s.Generation > 0) {

@@ -28,7 +28,7 @@ func (s *StoredPartition) RestorationOf(c SegmentChain) Restoration {
 			Replaced:   s.replaced,
 		},
 		advance:         request.AdvanceLogStart{Partition: s.TP, Offset: c.Start, BatchBase: c.BatchBase},
-		replacesCatalog: s.ReplacesCatalog,
+		replacesCatalog: s.beginsGeneration(),
 		end:             c.Start,
 	}
 	if n := len(c.Segments); n > 0 {
@@ -39,8 +39,15 @@ func (s *StoredPartition) RestorationOf(c SegmentChain) Restoration {
 		// even if some are lost.
 		r.restore.Generation, r.restore.Floor = s.Manifest.Generation, min(s.Manifest.Floor, r.end)
 	}
+	if s.erasedEnd > 0 {
+		r.restore.Generation++
+		r.restore.Floor = max(r.restore.Floor, s.erasedEnd)
+	}
 	return r
 }
+
+// beginsGeneration reports whether the restored segments replace all those of the catalog.
+func (s *StoredPartition) beginsGeneration() bool { return s.ReplacesCatalog || s.erasedEnd > 0 }
 
 // SegmentSource calls add with each segment of a chain, in order, until an error.
 type SegmentSource func(add func(request.RestoredSegment) error) error

@@ -29,13 +29,14 @@ type StoredPartition struct {
 	// relying are the manifest's segments that have a basis, and are in the catalog already.
 	relying []request.SegmentSpan
 	// unusableEnd is the highest end offset of the objects that no manifest lists and that cannot be restored from
-	// their footers, because they are damaged, rewritten or imported.
+	// their footers, because they are damaged, compacted or imported.
 	unusableEnd cluster.Offset
 	// name is the topic's name, as read from an object's footer.
 	name string
 	// Damaged holds an error for each object that could not be read.
 	Damaged []error
 	unlistedObjects
+	unlistedErasures
 }
 
 // RecordAndIgnoreDamageError notes and drops an error about a damaged or missing object.
@@ -128,8 +129,18 @@ func (s *StoredPartition) ReadFooters(ctx context.Context, w manifest.Writer, kn
 	}
 	for key, size := range s.Sizes.All() {
 		base, isSegment := manifest.SegmentBase(key)
-		if !isSegment || base < from || s.Found.get(key) != nil {
+		id, isErasure := manifest.ErasureID(key)
+		if !isSegment || (base < from && !isErasure) || s.Found.get(key) != nil {
 			continue
+		}
+		if isErasure { // a catalog that has it knows best, and a year's footers would take long to read
+			_, listed, err := known.Find(s.TP, id)
+			if err != nil {
+				return err
+			}
+			if listed {
+				continue
+			}
 		}
 		x, err := segmentobject.OpenIndex(ctx, w.Store, key, size)
 		if err == nil {
@@ -143,19 +154,23 @@ func (s *StoredPartition) ReadFooters(ctx context.Context, w manifest.Writer, kn
 			continue
 		}
 		f := x.Footer()
+		hasOwnKey := key == w.Layout.SegmentKey(
+			cluster.TopicPartition{Topic: f.Topic, Partition: f.Partition}, f.Base, f.Segment)
 		seg, listed, err := known.Find(s.TP, f.Segment)
 		switch s.name = f.TopicName; {
 		case err != nil:
 			return err
 		case listed && seg.State == catalog.Replaced:
 		case s.precedesManifest(f.LeaderEpoch, f.Created):
+		case isErasure && f.Rewritten && hasOwnKey:
+			s.noteErasure(SegmentOfIndex(w.Layout, key, x), f.Created.UnixMilli())
 		case f.Rewritten || f.Imported: // such an object becomes live only through a manifest (N1)
 			s.unusableEnd = max(s.unusableEnd, f.End)
-		case key == w.Layout.SegmentKey(cluster.TopicPartition{Topic: f.Topic, Partition: f.Partition}, f.Base, f.Segment):
+		case hasOwnKey:
 			s.Found.put(SegmentOfIndex(w.Layout, key, x), f.Created.UnixMilli())
 		}
 	}
-	return nil
+	return s.dropOutdatedErasures(ctx, w, known, from)
 }
 
 // precedesManifest reports whether an object that a compacted partition's manifest does not list is from an earlier

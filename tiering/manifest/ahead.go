@@ -2,7 +2,7 @@ package manifest
 
 import "strandline/internal/cluster"
 
-// overlappingUUIDVersion is the UUID version that MarkOverlappingUpload sets in a segment id. Other ids have version 4.
+// overlappingUUIDVersion is the UUID version that MarkOverlappingUpload sets in a segment id.
 const overlappingUUIDVersion = 8
 
 // MarkOverlappingUpload marks the id of an upload that begins before the previous one

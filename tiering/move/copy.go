@@ -228,7 +228,8 @@ func (b *batch) putVerified(ctx context.Context, name string, body objstore.Body
 // showsCompaction reports whether an object is known to belong to a compacted topic. Such an object may soon be
 // replaced, so its copy keeps out of the configured storage class, as its upload did.
 func showsCompaction(x *segmentobject.Index) bool {
-	return x.HasKeyBlock() || x.Footer().Rewritten || x.Footer().Imported
+	f := x.Footer()
+	return x.HasKeyBlock() || f.Imported || (f.Rewritten && !manifest.IsErasure(f.Segment))
 }
 
 // readVerified returns a small object of the source, checked against the store's checksum or a second read.

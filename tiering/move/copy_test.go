@@ -84,6 +84,7 @@ func (f *fixture) upload(
 	}
 	object, err := segmentobject.Build(t.Context(), source)
 	require.NoError(t, err)
+	s.ID = source.Segment
 	s.Key, s.Object = f.from.writer().Layout.SegmentKey(f.tp, s.Base, s.ID), object.Summary()
 	_, err = f.from.Put(t.Context(), s.Key, object, object.PutOptions())
 	require.NoError(t, err)
@@ -193,6 +194,9 @@ func TestOnlySegmentsThatStayAreCopiedIntoTheConfiguredClass(t *testing.T) {
 	imported := f.upload(t, f.replica.AddSegment(3, 100).Base, time.UnixMilli(1), func(s *segmentobject.Source) {
 		s.Imported = true
 	})
+	erased := f.upload(t, f.replica.AddSegment(3, 100).Base, time.UnixMilli(1), func(s *segmentobject.Source) {
+		s.Segment, s.Rewritten = manifest.MarkErasure(s.Segment), true
+	})
 	target := &classRecorder{bucket: f.to}
 	p, err := Prepare(t.Context(), f.from, target, time.Minute)
 	require.NoError(t, err)
@@ -202,7 +206,7 @@ func TestOnlySegmentsThatStayAreCopiedIntoTheConfiguredClass(t *testing.T) {
 	layout := f.to.writer().Layout
 	_, err = f.to.Head(t.Context(), layout.Relocate(imported.Key))
 	require.NoError(t, err)
-	var want []string
+	want := []string{layout.Relocate(erased.Key)}
 	for _, s := range f.segments {
 		want = append(want, layout.Relocate(s.Key))
 	}

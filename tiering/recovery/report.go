@@ -184,8 +184,8 @@ type PlanPartition struct {
 	End       cluster.Offset `json:"endOffset"`
 	Objects   int64          `json:"objects"`
 	Bytes     int64          `json:"bytes"`
-	// ErasedMayRemain is set if the partition is compacted and unreferenced objects remain in the store. Those
-	// objects may still contain values that compaction has erased.
+	// ErasedMayRemain is set if the partition is compacted or has had an erasure, and unreferenced objects remain in
+	// the store. Those objects may still contain the erased values.
 	ErasedMayRemain bool `json:"erasedMayRemain,omitempty"`
 	// View is set only for an attachment.
 	View *PlanView `json:"view,omitempty"`

@@ -3,6 +3,7 @@ package inventorytest
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"iter"
 	"slices"
@@ -143,20 +144,36 @@ func (s *Source) Stamped(base cluster.Offset, createdMs int64, timestamps ...int
 	return s.Build(segmentobject.Source{Base: base, Created: time.UnixMilli(createdMs)}, timestamps)
 }
 
+// Erase uploads what an erasure makes of an object, with a record for each timestamp.
+func (s *Source) Erase(
+	input manifest.Segment, epoch cluster.LeaderEpoch, createdMs int64, timestamps ...int64,
+) manifest.Segment {
+	return s.Build(segmentobject.Source{
+		Segment:     manifest.MarkErasure(cluster.NewSegmentID()),
+		Base:        input.Base,
+		End:         input.End,
+		LeaderEpoch: epoch,
+		Created:     time.UnixMilli(createdMs),
+		Rewritten:   true,
+	}, timestamps)
+}
+
+// Build uploads a record for each timestamp. It chooses the id and the end offset, unless the source has them.
 func (s *Source) Build(source segmentobject.Source, timestamps []int64) manifest.Segment {
 	var batches []byte
-	source.End = source.Base
+	next := source.Base
 	for chunk := range slices.Chunk(timestamps, 3) {
-		builder := recordbatch.NewBuilder(recordbatch.Options{BaseOffset: source.End})
+		builder := recordbatch.NewBuilder(recordbatch.Options{BaseOffset: next})
 		for _, timestamp := range chunk {
 			builder.Add(timestamp, []byte("k"), make([]byte, 4000))
-			source.End++
+			next++
 		}
 		batches = append(batches, builder.Build()...)
 	}
 	source.TopicName = "t"
 	source.Topic = s.TP.Topic
-	source.Segment = manifest.MarkBasis(cluster.NewSegmentID(), s.Basis)
+	source.End = max(source.End, next)
+	source.Segment = cmp.Or(source.Segment, manifest.MarkBasis(cluster.NewSegmentID(), s.Basis))
 	source.Batches = bytes.NewReader(batches)
 	source.Bytes = int64(len(batches))
 	source.Epochs = []leaderepoch.Entry{{}}
@@ -165,7 +182,14 @@ func (s *Source) Build(source segmentobject.Source, timestamps []int64) manifest
 	key := s.Writer.Layout.SegmentKey(s.TP, source.Base, source.Segment)
 	_, err = s.Writer.Store.Put(s.T.Context(), key, object, object.PutOptions())
 	require.NoError(s.T, err)
-	return manifest.Segment{ID: source.Segment, Base: source.Base, End: source.End, Key: key, Object: object.Summary()}
+	return manifest.Segment{
+		ID:          source.Segment,
+		Base:        source.Base,
+		End:         source.End,
+		LeaderEpoch: source.LeaderEpoch,
+		Key:         key,
+		Object:      object.Summary(),
+	}
 }
 
 // Sizes lists the partition's objects.
