@@ -237,6 +237,19 @@
 //   - The recovery of a whole cluster has each record, commit and deletion that was acknowledged 1.5 s before the loss.
 //     That stands for 15 s. After a clean stop, it has every acknowledged record and deletion.
 //
+// # Erasures
+//
+// In TestErasures, an operator keeps running `topic erase` on two topics with transactions. One keeps its segments on
+// the disks, and gets DeleteRecords in some seeds. Further scenarios interrupt the command, depose a leader before or
+// after its upload, fail the store, and keep a replica away. Every fourth seed has a journal. All machines are then lost
+// during one more erasure. In three seeds of five, the manifests vanish or are damaged before the recovery.
+//
+//   - A read lacks a record only if its erasure was asked for. The other rules hold for the rest.
+//   - When the command succeeds, no file of any machine and no object has the bytes of its records, or of earlier ones.
+//   - No later read, replica or recovery has them.
+//   - A recovery returns no record that a swap had removed, with or without a manifest (inventory N5).
+//   - A repeated command succeeds in a healed cluster, and without a journal also in the recovered one.
+//
 // # Examining a failure
 //
 // A failed seed keeps a folder:

@@ -39,7 +39,7 @@ const (
 )
 
 func (p Plan) ending() ending {
-	if !p.Journal || p.Attached || p.Regrows {
+	if !p.Journal || p.Attached || p.Regrows || p.Erases {
 		return lostAfterFaults
 	}
 	return []ending{lostInCalm, lostInCalm, lostAfterFaults, stoppedInTurn, stoppedTogether, lostAfterFaults, lostInCalm}[p.Seed%7]

@@ -64,9 +64,14 @@ func RunLoss(plan Plan, cluster Losable, recorder *history.Recorder) {
 		return
 	}
 	stored := old.loseAll(cluster)
-	if old.stuck {
-		return
+	if !old.stuck {
+		old.recoverLost(cluster, stored, func(*run) {})
 	}
+}
+
+// recoverLost recovers and audits the topics of a cluster that is down. It then calls more with the new cluster's run.
+func (old *run) recoverLost(cluster Losable, stored []history.Event, more func(*run)) {
+	plan, recorder := old.plan, old.history
 	rng := plan.rand(11)
 	plan.Nodes = pick(rng, slices.DeleteFunc([]int32{1, 3, 4}, func(n int32) bool { return n == plan.Nodes })...)
 	plan.Voters = min(plan.Nodes, 3)
@@ -89,9 +94,11 @@ func RunLoss(plan Plan, cluster Losable, recorder *history.Recorder) {
 	}
 	if r.recoverWithKills(rng) && r.settle() {
 		r.auditRecovered(stored, recorder)
+		more(r)
 	}
+	joining := []history.Kind{history.Note, history.Stuck, history.Corrupt, history.StoreDiffers, history.BytesRemain}
 	for _, e := range own.Events() {
-		if slices.Contains([]history.Kind{history.Note, history.Stuck, history.Corrupt, history.StoreDiffers}, e.Kind) {
+		if slices.Contains(joining, e.Kind) {
 			recorder.Add(e)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"strandline/integration/kit/history"
+	"strandline/metadata/config"
 )
 
 const (
@@ -45,7 +46,9 @@ type Plan struct {
 	Queues bool
 	// Lost replaces the topics with tiered ones, for RunLoss.
 	Lost bool
-	// Journal turns the journal on, in a plan with Lost.
+	// Erases replaces the topics with tiered ones whose records an operator erases, for RunErasures.
+	Erases bool
+	// Journal turns the journal on, in a plan with Lost or Erases.
 	Journal bool
 	// Cuts leaves one plain topic, for RunCuts.
 	Cuts bool
@@ -143,6 +146,10 @@ func (p Plan) Settings() map[string]string {
 	if p.Journal {
 		addJournalSettings(settings)
 	}
+	if p.Journal && p.Erases { // a window that is set would delay each proof, unlike a bucket's default one
+		delete(settings, config.RecoveryWindowKey)
+		settings["remote.store.url"] = "s3://simulated"
+	}
 	return settings
 }
 
@@ -160,6 +167,8 @@ type topic struct {
 	name string
 	// trimmed topics get DeleteRecords. The others keep all evidence for the audit.
 	tiered, compacted, flushed, trimmed, unclean bool
+	// keptLocally leaves the uploaded segments of a tiered topic on the disks.
+	keptLocally bool
 	// expires gives the topic a retention.ms that a long fault outlasts.
 	expires bool
 	// A table starts as tiered and compacted say, and then makes the switches. It has
@@ -194,6 +203,9 @@ func (p Plan) topics() []topic {
 	}
 	if p.Attached {
 		return append(p.lostTopics(), topic{name: "expiring", tiered: true, expires: true})
+	}
+	if p.Erases {
+		return p.erasedTopics()
 	}
 	if p.Lost {
 		return p.lostTopics()
@@ -236,6 +248,9 @@ func (p Plan) configOf(t topic) map[string]string {
 	c := map[string]string{"min.insync.replicas": "2", "internal.segment.bytes": "8192", "index.interval.bytes": "512"}
 	if t.tiered {
 		c["remote.storage.enable"], c["internal.segment.bytes"], c["local.retention.bytes"] = "true", "2048", "2048"
+	}
+	if t.keptLocally {
+		delete(c, "local.retention.bytes")
 	}
 	if p.Journal && t.name == "tiered" { // so its unsaved records outlast several leaders
 		c["internal.segment.bytes"] = "8192"

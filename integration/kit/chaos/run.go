@@ -166,6 +166,7 @@ func (r *run) underLoad() {
 	r.startChangingFetchers(ctx)
 	r.startSequenceReuser(ctx)
 	r.startRetriers(ctx)
+	r.startErasers(ctx)
 	if r.awaitWrites() && r.plan.Grows {
 		r.grow()
 	}

@@ -65,6 +65,9 @@ func (r *run) runEpisode(rng *rand.Rand) {
 	if r.plan.Tables {
 		all = slices.Concat(scenarios, tableScenarios)
 	}
+	if r.plan.Erases {
+		all = slices.Concat(scenarios, erasureScenarios)
+	}
 	if r.plan.Regrows {
 		all = regrowthScenarios
 	}

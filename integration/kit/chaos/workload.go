@@ -32,7 +32,8 @@ type partition struct {
 	switched atomic.Int32 // the number of switches that are done
 	flipped  atomic.Int32 // the number of attempts to switch write.path
 
-	probe *producer // of expectWrites
+	probe  *producer // of expectWrites
+	eraser *eraser   // nil unless the plan erases from the topic
 
 	mu     sync.Mutex
 	newest map[string]placement // by the zone of the client that was told

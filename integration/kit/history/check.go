@@ -32,6 +32,7 @@ const (
 	CurrentSwaps         Rule = "only the current epoch swaps"
 	EpochsKept           Rule = "a leader epoch ends where it did"
 	Erased               Rule = "old values are erased"
+	StaysErased          Rule = "erased records are gone, and stay gone"
 	StoreMatches         Rule = "the store has what catalog and manifests name, and no more"
 	StoreReturns         Rule = "a recovery returns all that the store had"
 	JournalKeepsUp       Rule = "a recovery returns what the journal has promised"
@@ -114,6 +115,8 @@ type checker struct {
 	newest map[string]int64
 	// compacted is set if the records have keys.
 	compacted bool
+	// erasable has the offsets that `topic erase` may have removed.
+	erasable map[int64]bool
 	// lastSent is the number of each key's last record, in an unprotected partition only.
 	lastSent map[string]int32
 }
@@ -142,6 +145,7 @@ func (c *checker) check() {
 		return
 	}
 	c.buildLog()
+	c.noteErasures()
 	c.checkProducers()
 	c.checkPipelines()
 	c.checkReads()
@@ -160,6 +164,7 @@ func (c *checker) check() {
 	c.checkTier()
 	c.checkTable()
 	c.checkRecovered()
+	c.checkErasures()
 	c.checkJournal()
 	c.checkQueues()
 	for _, e := range c.of(StoreDiffers) {

@@ -75,9 +75,12 @@ func search(records []Record, offset int64) (int, bool) {
 	return slices.BinarySearchFunc(records, offset, func(r Record, o int64) int { return cmp.Compare(r.Offset, o) })
 }
 
-// removable reports whether compaction may have removed a record. In an unprotected
+// removable reports whether compaction or an erasure may have removed a record. In an unprotected
 // partition, the record that superseded it may have been lost since, but see checkLatestValues.
 func (c *checker) removable(r Record) bool {
+	if c.erasable[r.Offset] {
+		return true
+	}
 	if !c.ledger.counts(r) {
 		return c.compacted
 	}
@@ -102,11 +105,11 @@ func (c *checker) missing(records []Record, from, to int64) (Record, bool) {
 	return Record{}, false
 }
 
-// checkSequence checks that offsets rise from e.Offset, by one unless the topic is compacted.
+// checkSequence checks that offsets rise from e.Offset, by one unless records were compacted or erased.
 func (c *checker) checkSequence(e Event) (end int64) {
 	end = e.Offset
 	for _, r := range e.Records {
-		if r.Offset < end || (r.Offset > end && !c.compacted) {
+		if r.Offset < end || (!c.compacted && !c.allErasable(end, r.Offset)) {
 			c.fail(NoGap, "%s has %v where offset %d is due", source(e), r, end)
 		}
 		end = r.Offset + 1

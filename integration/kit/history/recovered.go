@@ -35,7 +35,7 @@ func (c *checker) checkRecovered() {
 					got.Offset, got.End, stored.Offset, stored.End)
 			}
 			for _, want := range stored.Records {
-				if wholeLogs && want.Marker == "" && !c.ledger.counts(want) {
+				if c.erasable[want.Offset] || (wholeLogs && want.Marker == "" && !c.ledger.counts(want)) {
 					continue
 				}
 				if i, ok := search(got.Records, want.Offset); want.Offset >= stored.Offset && (!ok || got.Records[i] != want) {

@@ -190,6 +190,7 @@ type Work struct {
 	Replayed int
 	Queues   QueueWork
 	Attach   AttachWork
+	Erasures ErasureWork
 }
 
 // WorkIn returns the work that a history shows.
@@ -202,6 +203,7 @@ func WorkIn(events []Event) (w Work) {
 		w.ShorterLeaders += len(c.of(LeaderShorter))
 		w.Redirected += len(c.of(Redirected))
 		w.Replayed += c.replayed()
+		w.Erasures.Add(c.erasureWork())
 		w.Rewrites += len(c.of(Swapped))
 		w.Imports += min(1, len(c.of(Imported)))
 		w.Forwarded, w.Overtaken = w.Forwarded+c.forwarded(), w.Overtaken+len(c.of(Overtaken))

@@ -14,6 +14,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -174,7 +175,7 @@ func (c *Cluster) settings(node int32, alone bool) map[string]string {
 	set["node.id"], set["listeners"], set["admin.listeners"] = fmt.Sprint(node), "PLAINTEXT://"+c.Address(node), ""
 	set["log.dirs"], set["metadata.log.dir"], set["remote.cache.dir"] = strings.Join(c.logDirs, ","),
 		metadataDir, "/cache"
-	set["remote.store.url"] = "mem:"
+	set["remote.store.url"] = cmp.Or(set["remote.store.url"], "mem:")
 	if c.configure == nil && (c.plan.Seed+uint64(node))%3 != 0 { // so a partition's objects change form with its leader
 		set["log.remote.compression.type"] = "zstd"
 	}
