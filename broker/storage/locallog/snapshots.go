@@ -103,6 +103,24 @@ func (l *Log) producersAt(o cluster.Offset, segs []*segment.Segment) (*producers
 	return m, err
 }
 
+// producersAtRollOrReplayed is producersAt, but also takes the snapshot of a roll at o that has no file yet. A segment
+// whose records were synced before its roll is uploaded that early, and a replay would read all of it. The upload must
+// not wait for the file, because a full disk would then stop the uploads that free it.
+func (l *Log) producersAtRollOrReplayed(o cluster.Offset, segs []*segment.Segment) (*producerstate.Manager, error) {
+	l.mu.Lock()
+	unsynced := slices.Clone(l.mu.unsynced)
+	l.mu.Unlock()
+	for _, u := range unsynced {
+		// If a truncation has outdated segs, another segment with other batches may end at o.
+		if u.segment.Next() == o && slices.Contains(segs, u.segment) {
+			m := producerstate.New(l.config.Producers)
+			return m, m.Load(u.snapshot, l.now())
+		}
+	}
+	// A sync writes the file before it drops the roll's snapshot, so one of the two is always found.
+	return l.producersAt(o, segs)
+}
+
 // rebuildProducers returns the producer state at o and the offset of the snapshot it started from.
 func (l *Log) rebuildProducers(
 	o cluster.Offset, segs []*segment.Segment,
