@@ -113,7 +113,7 @@ func (s *Search) Failure() error {
 // but a rare field looks the same, so that is no Failure.
 func (s *Search) AbsentFields() (paths []string) {
 	for _, t := range s.terms {
-		if c := t.condition; c != nil && !c.fitted && c.misfit == nil && !s.found && c.read {
+		if c := t.condition; c != nil && !c.fitted && c.Misread() == nil && !s.found && c.read {
 			paths = append(paths, c.Path)
 		}
 	}
