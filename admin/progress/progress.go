@@ -37,6 +37,9 @@ type Bar struct {
 	mu    sync.Mutex
 	out   io.Writer
 	drawn bool
+	// The bar stays away while a record's line is unfinished, and until a pipe's reader has had time to print.
+	midLine    bool
+	quietUntil time.Time
 }
 
 // Start starts a bar on out. unit is the singular name of the items. A
@@ -88,8 +91,10 @@ func New(out io.Writer, columns int, unit string, totalBytes int64) *Bar {
 			}
 			line := p.line(time.Since(began))
 			p.mu.Lock()
-			fmt.Fprint(p.out, eraseLine, line[:min(len(line), columns-1)])
-			p.drawn = true
+			if !p.midLine && !time.Now().Before(p.quietUntil) {
+				fmt.Fprint(p.out, eraseLine, line[:min(len(line), columns-1)])
+				p.drawn = true
+			}
 			p.mu.Unlock()
 		}
 	})
@@ -111,11 +116,46 @@ func (b *Bar) Add(items, bytes int64) {
 func (b *Bar) Write(lines []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.erase()
+	return output.NewMessageWriter(b.out).Write(lines)
+}
+
+func (b *Bar) erase() {
 	if b.drawn {
 		fmt.Fprint(b.out, eraseLine)
 		b.drawn = false
 	}
-	return output.NewMessageWriter(b.out).Write(lines)
+}
+
+// StdoutForRecords is the function StdoutForRecords for a command that shows the bar meanwhile.
+func (b *Bar) StdoutForRecords() io.Writer {
+	if info, err := os.Stdout.Stat(); err == nil && info.Mode()&(os.ModeNamedPipe|os.ModeSocket) != 0 {
+		return recordWriter{bar: b, out: os.Stdout, piped: true}
+	}
+	if TerminalColumns(os.Stdout) > 0 {
+		return recordWriter{bar: b, out: output.Verbatim}
+	}
+	return os.Stdout
+}
+
+// recordWriter keeps a bar out of records that reach its terminal, directly or through another program.
+type recordWriter struct {
+	bar   *Bar
+	out   io.Writer
+	piped bool
+}
+
+func (w recordWriter) Write(text []byte) (int, error) {
+	w.bar.mu.Lock()
+	defer w.bar.mu.Unlock()
+	w.bar.erase()
+	n, err := w.out.Write(text)
+	if w.piped {
+		w.bar.quietUntil = time.Now().Add(progressDelay)
+	} else if n > 0 {
+		w.bar.midLine = text[n-1] != '\n'
+	}
+	return n, err
 }
 
 func (b *Bar) line(elapsed time.Duration) string {

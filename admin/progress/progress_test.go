@@ -40,3 +40,25 @@ func TestProgressBar(t *testing.T) {
 		})
 	}
 }
+
+func TestTheBarKeepsOutOfRecords(t *testing.T) {
+	const drawn = eraseLine + "0 records"
+	for name, c := range map[string]struct {
+		piped        bool
+		record, want string
+	}{
+		"whole line":      {false, "a\n", drawn + eraseLine + "a\n" + drawn + eraseLine},
+		"unfinished line": {false, "a", drawn + eraseLine + "a"},
+		"pipe":            {true, "a\n", drawn + eraseLine + "a\n"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var terminal strings.Builder
+			bar := New(&terminal, 10, "record", 0)
+			time.Sleep(progressDelay + progressInterval/2)
+			fmt.Fprint(recordWriter{bar: bar, out: &terminal, piped: c.piped}, c.record)
+			time.Sleep(progressInterval)
+			bar.Stop()
+			require.Equal(t, c.want, terminal.String(), name)
+		})
+	}
+}
