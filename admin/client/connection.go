@@ -73,12 +73,26 @@ func (fl *Flags) FetchFromLeaders() { fl.fileOptions = append(fl.fileOptions, kg
 // Connect creates a client. The returned context ends with ctx or with an abort.
 // The client outlives ctx, so a consumer can still commit after a signal.
 func (fl *Flags) Connect(ctx context.Context, opts ...kgo.Opt) (context.Context, *Connection, error) {
+	return fl.ConnectThrough(ctx, func(socket net.Conn) net.Conn { return socket }, opts...)
+}
+
+// ConnectThrough is Connect for a client that reaches each broker through what wrap returns. wrap sees no encryption.
+func (fl *Flags) ConnectThrough(
+	ctx context.Context, wrap func(net.Conn) net.Conn, opts ...kgo.Opt,
+) (context.Context, *Connection, error) {
 	life, endLife := context.WithCancelCause(context.WithoutCancel(ctx))
 	ctx, cancel := context.WithCancelCause(ctx)
 	conn := &Connection{Flags: fl, Life: life, Abort: func(err error) { endLife(err); cancel(err) }}
+	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+		socket, err := conn.dial(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return wrap(socket), nil
+	}
 	base := []kgo.Opt{
 		kgo.SeedBrokers(fl.brokers.seeds(fl.Seeds)...), kgo.ClientID(defaultClientID), kgo.WithContext(life),
-		kgo.Dialer(conn.dial), kgo.DisableClientMetrics(),
+		kgo.Dialer(dial), kgo.DisableClientMetrics(),
 		kgo.SoftwareNameAndVersion(extension.CLISoftwareName, SoftwareVersion),
 		kgo.RetryTimeout(fl.Timeout), kgo.RequestRetries(3),
 		kgo.RequestTimeoutOverhead(min(max(fl.Timeout/3, 10*time.Second), 15*time.Minute)),

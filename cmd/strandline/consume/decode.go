@@ -36,57 +36,72 @@ func (f *consumeFlags) startDecoding() error {
 	return err
 }
 
-// decodeForDisplay decodes a copy of the record. With --group or --share, an unavailable schema registry is fatal,
-// because a record that was printed undecoded would be committed and never redelivered.
-func (f *consumeFlags) decodeForDisplay(ctx context.Context, r *kgo.Record) (s ops.DisplayRecord, err error) {
-	if f.decoder == nil {
+// decodeForDisplay decodes a copy of the record, and warns of what does not decode. With --group or --share, an
+// unavailable schema registry is fatal, because a record that was printed undecoded would be committed and never
+// redelivered.
+func (f *consumeFlags) decodeForDisplay(ctx context.Context, r *kgo.Record) (ops.DisplayRecord, error) {
+	shown, problems := f.decoder.decode(ctx, r)
+	for _, p := range problems {
+		where := fmt.Sprintf("the %s at partition %d offset %d", p.part, r.Partition, r.Offset)
+		switch {
+		case !p.unavailable:
+		case ctx.Err() != nil:
+			return shown, ctx.Err()
+		case f.group != "" || f.share != "":
+			return shown, &client.ExplainedError{
+				Err: fmt.Errorf("cannot decode %s, which stays in the group: %s", where, output.EscapeLine(p.reason)),
+			}
+		default:
+			f.decoder.unavailable.Store(true)
+		}
+		if f.decoder.failed.Add(1) <= maxDecodeWarnings {
+			f.Notef("warning: %s is shown as bytes: %s", where, p.reason)
+		}
+	}
+	return shown, nil
+}
+
+// decodeProblem is why a key or value is shown as bytes.
+type decodeProblem struct {
+	part, reason string
+	unavailable  bool // its schema could not be fetched
+}
+
+// decode decodes a copy of the record, and changes nothing else. A nil decoder returns the record as it is.
+func (d *decoder) decode(ctx context.Context, r *kgo.Record) (s ops.DisplayRecord, problems []decodeProblem) {
+	if d == nil {
 		return ops.DisplayRecord{Record: r}, nil
 	}
 	s.Record = new(*r)
-	if s.KeyDecoding, err = f.decodeKeyOrValue(ctx, r, "key", &s.Key); err == nil {
-		s.ValueDecoding, err = f.decodeKeyOrValue(ctx, r, "value", &s.Value)
-	}
-	return s, err
+	s.KeyDecoding = d.decodeKeyOrValue(ctx, "key", &s.Key, &problems)
+	s.ValueDecoding = d.decodeKeyOrValue(ctx, "value", &s.Value, &problems)
+	return s, problems
 }
 
-func (f *consumeFlags) decodeKeyOrValue(
-	ctx context.Context, r *kgo.Record, name string, data *[]byte,
-) (p ops.DecodeStatus, _ error) {
+func (d *decoder) decodeKeyOrValue(
+	ctx context.Context, part string, data *[]byte, problems *[]decodeProblem,
+) (p ops.DecodeStatus) {
 	if *data == nil {
-		return p, nil
+		return p
 	}
-	id, text, err := f.decoder.codec.Decode(ctx, *data)
+	id, text, err := d.codec.Decode(ctx, *data)
 	if !errors.Is(err, serde.ErrNotFramed) {
 		p.SchemaID = &id
-	} else if name == "key" {
-		return p, nil // keys often have no schema id even if the values do
+	} else if part == "key" {
+		return p // keys often have no schema id even if the values do
 	}
 	if err == nil {
-		p.Message = f.decoder.codec.Message(ctx, *data)
+		p.Message = d.codec.Message(ctx, *data)
 		*data, p.Decoded = text, true
-		return p, nil
+		return p
 	}
-	where := fmt.Sprintf("the %s at partition %d offset %d", name, r.Partition, r.Offset)
 	p.Reason = client.ExplainError(err)
 	unavailable := errors.As(err, new(*serde.UnavailableError))
-	if name == "key" && len(*data) == serde.Int64Bytes && (!unavailable || errors.Is(err, client.ErrNoRegistry)) {
-		return p, nil // a binary number can look like a schema id, so treat the key as plain
+	if part == "key" && len(*data) == serde.Int64Bytes && (!unavailable || errors.Is(err, client.ErrNoRegistry)) {
+		return p // a binary number can look like a schema id, so treat the key as plain
 	}
-	if unavailable {
-		if ctx.Err() != nil {
-			return p, ctx.Err()
-		}
-		if f.group != "" || f.share != "" {
-			return p, &client.ExplainedError{
-				Err: fmt.Errorf("cannot decode %s, which stays in the group: %s", where, output.EscapeLine(p.Reason)),
-			}
-		}
-		f.decoder.unavailable.Store(true)
-	}
-	if f.decoder.failed.Add(1) <= maxDecodeWarnings {
-		f.Notef("warning: %s is shown as bytes: %s", where, p.Reason)
-	}
-	return p, nil
+	*problems = append(*problems, decodeProblem{part, p.Reason, unavailable})
+	return p
 }
 
 // finishDecoding combines the error that ended reading with the failures of --decode.

@@ -1,8 +1,8 @@
 package consume
 
 import (
-	"bufio"
 	"encoding/json"
+	"io"
 	"regexp"
 	"strings"
 
@@ -39,6 +39,8 @@ func (f *consumeFlags) parseFormat() (err error) {
 			return "%V"
 		case "%T":
 			return "%d"
+		case "%i":
+			f.numbersRecords = true
 		case "%h":
 			return "%h{%k=%v;}"
 		}
@@ -51,12 +53,16 @@ func (f *consumeFlags) parseFormat() (err error) {
 	return nil
 }
 
-// printRecord writes one record. A bufio.Writer keeps its first error, so only the
-// last write is checked.
-func (f *consumeFlags) printRecord(out *bufio.Writer, r ops.DisplayRecord) error {
-	if f.share == "" && (f.count > 0 || f.last > 0) {
-		f.gaps.notePrinted(r.Record)
-	}
+// recordWriter is a bufio.Writer, which keeps its first error, or a bytes.Buffer. So only the last write is checked.
+type recordWriter interface {
+	io.Writer
+	io.StringWriter
+	io.ByteWriter
+	AvailableBuffer() []byte
+}
+
+// printRecord writes one record. It is safe for concurrent use.
+func (f *consumeFlags) printRecord(out recordWriter, r ops.DisplayRecord) error {
 	switch {
 	case f.JSON():
 		return json.NewEncoder(out).Encode(ops.NewJSONRecord(r))

@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"strandline/admin/client"
 	ops "strandline/admin/consume"
 )
@@ -22,17 +20,17 @@ type gapWatch struct {
 	oldestPartition int32
 }
 
-func (w *gapWatch) notePrinted(r *kgo.Record) {
+func (w *gapWatch) notePrinted(r recordPosition) {
 	if w.printed == 0 {
 		w.first, w.last = map[int32]int64{}, map[int32]int64{}
 	}
-	if millis := r.Timestamp.UnixMilli(); w.printed == 0 || millis < w.oldestMillis {
-		w.oldestMillis, w.oldestPartition = millis, r.Partition
+	if w.printed == 0 || r.millis < w.oldestMillis {
+		w.oldestMillis, w.oldestPartition = r.millis, r.partition
 	}
-	if _, seen := w.first[r.Partition]; !seen {
-		w.first[r.Partition] = r.Offset
+	if _, seen := w.first[r.partition]; !seen {
+		w.first[r.partition] = r.offset
 	}
-	w.last[r.Partition] = r.Offset
+	w.last[r.partition] = r.offset
 	w.printed++
 }
 

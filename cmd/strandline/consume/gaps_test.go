@@ -2,10 +2,8 @@ package consume
 
 import (
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	ops "strandline/admin/consume"
 )
@@ -13,8 +11,8 @@ import (
 func TestCountAndLastNeedOnlyAPartOfTheRange(t *testing.T) {
 	asked := ops.Selection{Ranges: []ops.Range{{Partition: 0, End: 50}, {Partition: 1, End: 50}}, Times: ops.AllTimes}
 	w := gapWatch{asked: asked}
-	w.notePrinted(&kgo.Record{Partition: 1, Offset: 40, Timestamp: time.UnixMilli(7)})
-	w.notePrinted(&kgo.Record{Partition: 1, Offset: 42, Timestamp: time.UnixMilli(9)})
+	w.notePrinted(recordPosition{partition: 1, offset: 40, millis: 7})
+	w.notePrinted(recordPosition{partition: 1, offset: 42, millis: 9})
 
 	require.Equal(t, asked, w.needed(3, 0), "a lost record may be the third")
 	require.Equal(t, asked, w.needed(0, 3))

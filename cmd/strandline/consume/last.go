@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"math"
 	"slices"
-
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // recordPosition identifies a record without holding its data.
@@ -18,7 +16,7 @@ type recordPosition struct {
 // leaves gaps between offsets, so it reads backwards in growing ranges until each partition has yielded n records or is
 // exhausted.
 func spansOfNewestRecords(
-	logs map[int32]offsetSpan, n int64, read func(windows map[int32]offsetSpan, take func([]*kgo.Record) error) error,
+	logs map[int32]offsetSpan, n int64, read func(windows map[int32]offsetSpan, take func(recordPosition)) error,
 ) (map[int32]offsetSpan, error) {
 	var marks []recordPosition
 	found := map[int32]int64{}
@@ -37,12 +35,9 @@ func spansOfNewestRecords(
 		if len(windows) == 0 {
 			break
 		}
-		err := read(windows, func(records []*kgo.Record) error {
-			for _, r := range records {
-				marks = append(marks, recordPosition{r.Partition, r.Offset, r.Timestamp.UnixMilli()})
-				found[r.Partition]++
-			}
-			return nil
+		err := read(windows, func(r recordPosition) {
+			marks = append(marks, r)
+			found[r.partition]++
 		})
 		if err != nil {
 			return nil, err

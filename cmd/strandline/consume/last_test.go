@@ -3,28 +3,21 @@ package consume
 import (
 	"math"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // Partition 0 has gaps from compaction, partition 1 has timestamps out of order,
 // and partition 2 is empty.
 func TestLastRecords(t *testing.T) {
 	stored := []recordPosition{{0, 5, 10}, {0, 40, 30}, {0, 999, 50}, {1, 0, 20}, {1, 1, 90}, {1, 2, 40}}
-	read := func(windows map[int32]offsetSpan, take func([]*kgo.Record) error) error {
-		var records []*kgo.Record
+	read := func(windows map[int32]offsetSpan, take func(recordPosition)) error {
 		for _, m := range stored {
 			if w := windows[m.partition]; w.from <= m.offset && m.offset < w.end {
-				records = append(records, &kgo.Record{
-					Partition: m.partition,
-					Offset:    m.offset,
-					Timestamp: time.UnixMilli(m.millis),
-				})
+				take(m)
 			}
 		}
-		return take(records)
+		return nil
 	}
 	for n, from := range map[int64][2]int64{
 		1:             {999, 3},

@@ -1,6 +1,7 @@
 package consume
 
 import (
+	"context"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -24,6 +25,20 @@ func searchFor(t *testing.T, text, place string, registry http.HandlerFunc) (*co
 	require.NoError(t, err)
 	f.searcher.codec = serde.New(schemas)
 	return f, stderr
+}
+
+// keepMatches returns the records that --search finds.
+func (f *consumeFlags) keepMatches(ctx context.Context, records []*kgo.Record) (found []*kgo.Record, _ error) {
+	for _, r := range records {
+		matches, err := f.matches(ctx, r)
+		if err != nil {
+			return found, err
+		}
+		if matches {
+			found = append(found, r)
+		}
+	}
+	return found, nil
 }
 
 // avroSeven is {"n":7} under schema 1.

@@ -90,8 +90,7 @@ func TestAStalledReadReportsTheBrokersAnswer(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := consumeFlags{Flags: client.FlagsWithDialer(refusingBroker{c.code}.dial, "broker:9092", 3*time.Second)}
-				ignore := func([]*kgo.Record) error { return nil }
-				err := f.readSpans(t.Context(), "t", map[int32]offsetSpan{0: {from: 40, end: 100}}, true, ignore)
+				err := f.findInSpans(t.Context(), "t", map[int32]offsetSpan{0: {from: 40, end: 100}}, nil)
 				require.ErrorIs(t, err, c.want)
 				require.ErrorContains(t, err, c.says)
 				time.Sleep(time.Second) // the broker finishes its last answers
@@ -105,7 +104,7 @@ func TestAReadWithoutAnEndWaitsForDamageToHeal(t *testing.T) {
 		broker := refusingBroker{kerr.CorruptMessage.Code}
 		f := consumeFlags{Flags: client.FlagsWithDialer(broker.dial, "broker:9092", 3*time.Second)}
 		from := kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"t": {0: kgo.NewOffset().At(40)}})
-		ctx, c, err := f.newConsumer(t.Context(), "t", from)
+		ctx, c, err := f.newConsumer(t.Context(), "t", nil, from)
 		require.NoError(t, err)
 		for range 3 {
 			fetches, err := f.fetch(ctx, c, nil, nil, false)
