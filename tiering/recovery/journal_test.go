@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"context"
 	"math"
 	"testing"
 
@@ -28,6 +29,7 @@ type journalStore struct {
 	t      *testing.T
 	lost   *world
 	faults *faultstore.Store
+	tail   LogTail // of every log
 }
 
 func newJournalStore(t *testing.T) *journalStore {
@@ -51,6 +53,7 @@ func (s *journalStore) tryPlan(w *world, r Request, final bool) (*planner, error
 		Store:       s.faults,
 		Scratch:     rangecache.Scratch{FS: fs, Dir: "/cache"}.Create,
 		ScratchRoom: func() int64 { return math.MaxInt64 },
+		LogTail:     func(context.Context, TailQuery) (LogTail, error) { return s.tail, nil },
 	})
 	v := w.survey(s.lost)
 	v.owner.LocationID = s.Writer.Layout.Location
@@ -188,17 +191,28 @@ func TestThePlanNamesTopicsThatAreYoungerThanTheSnapshot(t *testing.T) {
 	require.Contains(t, s.plan(next, Request{}, false).findingCodes(), finding.Code("journal-has-unknown-topics"))
 }
 
-func TestAfterARestoreTheJournalIsNamedAndBlocksNothing(t *testing.T) {
+func TestRestoredDisksGiveUpTheJournalsRecordsOnlyWithConsent(t *testing.T) {
 	s := newJournalStore(t)
 	require.Empty(t, s.plan(s.lost, Request{}, true).findingCodes())
 	s.lost.do(image.RestoreRecords(1, request.RestoreNoticed)...)
-	for range 2 {
+	requireLoss := func(text string) {
+		t.Helper()
 		p := s.plan(s.lost, Request{}, true)
-		require.Equal(t, []finding.Code{"journal-is-unused"}, p.findingCodes())
-		require.NoError(t, p.refusalError())
+		require.ErrorIs(t, p.refusalError(), errDataLossNotAccepted)
+		require.Contains(t, p.plan.Lost[0].Text, text)
+		require.NoError(t, s.plan(s.lost, Request{AcceptLoss: true}, true).refusalError())
 		require.Zero(t, s.segmentObjects())
-		s.faults.SetOutage(true)
 	}
+	for _, s.tail = range []LogTail{{End: 2}, {End: 9, Epoch: new(cluster.LeaderEpoch(4))}} {
+		requireLoss("in t-0. ")
+	}
+	s.tail = LogTail{End: 3, Epoch: new(cluster.LeaderEpoch(0))}
+	require.NoError(t, s.plan(s.lost, Request{}, true).refusalError(), "the disks have all its records")
+
+	s.write(1, 10_001, "created after the backup", 0, 0, 1)
+	requireLoss("in the topic with id")
+	s.faults.SetOutage(true)
+	requireLoss("cannot be listed")
 	_, err := s.tryPlan(newWorld(t, "next", 1, nil), Request{}, true)
 	require.ErrorIs(t, err, objstore.ErrUnavailable, "an empty cluster must not go on without it")
 }

@@ -52,6 +52,8 @@ type Evidence struct {
 	Claim Claim
 	// RecordRemoved is set if an operator has removed remote-claim.json.
 	RecordRemoved bool
+	// AloneWithJournal is set for a lone broker that writes a journal.
+	AloneWithJournal bool
 	// Local is how far this node's metadata has got, and Snapshot how far that in the store's snapshot had.
 	Local, Snapshot image.HistoryPoint
 	Answers         map[Question]bool
@@ -75,6 +77,11 @@ func Judge(e Evidence) (Finding, Question) {
 		if ahead {
 			return e.findingOf(q), NoQuestion
 		}
+	}
+	// The journal takes records without any change of the metadata. So only the operator can tell that the store has
+	// records from after a backup of the running broker.
+	if e.AloneWithJournal && e.RecordRemoved && e.Claim.Exists && !e.Claim.Released {
+		return Finding{e.Local.Restores + 1, CauseClaimRecordRemoved}, NoQuestion
 	}
 	return Finding{}, NoQuestion
 }
