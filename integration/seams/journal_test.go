@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -87,6 +86,10 @@ func namesUnusedJournal(plan *recovery.Plan) bool {
 	return slices.ContainsFunc(plan.Findings, func(f recovery.PlanFinding) bool { return f.Code == "journal-is-unused" })
 }
 
+func losesJournal(plan *recovery.Plan) bool {
+	return slices.ContainsFunc(plan.Lost, func(l recovery.Loss) bool { return l.Code == "journal-is-unused" })
+}
+
 func TestVerifyFindsDamageAndGapsInTheJournalAndAFlushMendsThem(t *testing.T) {
 	withFaults(t, 1, func(t *testing.T, d *damaged) {
 		first, second := d.journal("first"), d.journal("second")
@@ -120,17 +123,14 @@ func TestVerifyFindsDamageAndGapsInTheJournalAndAFlushMendsThem(t *testing.T) {
 // withRareRounds leaves all records to the last round of a stop.
 var withRareRounds = map[string]string{config.JournalKey: "3600000", config.RecoveryWindowKey: month}
 
-func (d *damaged) stopTogether() {
-	var stops sync.WaitGroup
-	for node := range d.shape.Nodes {
-		stops.Go(func() { d.sim.Inject(chaos.Fault{Kind: chaos.Stop, Node: node + 1}) })
-	}
-	stops.Wait()
+// stopWithoutWarning stops the first broker, whose disks can then be given up.
+func (d *damaged) stopWithoutWarning() {
+	d.sim.Inject(chaos.Fault{Kind: chaos.Stop, Node: 1})
 	require.Empty(d.t, linesWith(d.t, d.log, "keep its disks"))
 }
 
-func TestBrokersThatStopTogetherSaveATopicThatNoSnapshotHas(t *testing.T) {
-	withFaults(t, 3, func(t *testing.T, d *damaged) {
+func TestALoneBrokerThatStopsSavesATopicThatNoSnapshotHas(t *testing.T) {
+	withFaults(t, 1, func(t *testing.T, d *damaged) {
 		d.pass(time.Minute)
 		d.faults.Add(faultstore.Rule{Verb: objstore.VerbPut, Key: "cluster-*", Class: objstore.ErrAccess})
 		d.create("young", 1, "cleanup.policy", "delete")
@@ -139,7 +139,7 @@ func TestBrokersThatStopTogetherSaveATopicThatNoSnapshotHas(t *testing.T) {
 
 		d.faults.Clear()
 		d.faults.Add(faultstore.Rule{Verb: objstore.VerbPut, Key: "cluster-*", Delay: 2 * time.Second})
-		d.stopTogether()
+		d.stopWithoutWarning()
 		d.faults.Clear()
 		d.replace()
 		d.recover()
@@ -147,18 +147,34 @@ func TestBrokersThatStopTogetherSaveATopicThatNoSnapshotHas(t *testing.T) {
 	}, withRareRounds)
 }
 
-func TestATrimJustBeforeAStopOfAllBrokersLasts(t *testing.T) {
-	withFaults(t, 3, func(t *testing.T, d *damaged) {
+func TestATrimDoesNotWaitForTheStoreAndAStopSavesIt(t *testing.T) {
+	withFaults(t, 1, func(t *testing.T, d *damaged) {
 		d.put(d.newProducer(nil), "trimmed")
 		d.put(d.newProducer(nil), "kept")
 		d.flush()
-		d.faults.Add(faultstore.Rule{Verb: objstore.VerbPut, Key: "manifest-*", Delay: 3 * time.Second})
+		d.faults.Add(faultstore.Rule{Verb: objstore.VerbPut, Key: "manifest-*", Delay: time.Second})
 		var below kadm.Offsets
 		below.AddOffset("t", 0, 1, -1)
+		began := time.Now()
 		trimmed, err := d.DeleteRecords(ctx, below)
 		require.NoError(t, cmp.Or(err, trimmed.Error()))
-		d.stopTogether()
+		require.Less(t, time.Since(began), time.Second)
+		d.stopWithoutWarning()
 		d.faults.Clear()
+		d.replace()
+		d.recover()
+		require.Equal(t, []string{"kept"}, d.values("t"))
+	}, withRareRounds)
+}
+
+func TestTheLastBrokerOfAClusterWarnsToKeepItsDisks(t *testing.T) {
+	withFaults(t, 3, func(t *testing.T, d *damaged) {
+		d.put(d.newProducer(nil), "kept")
+		d.pass(time.Minute)
+		d.stopWithoutWarning()
+		d.sim.Inject(chaos.Fault{Kind: chaos.Stop, Node: 2})
+		d.sim.Inject(chaos.Fault{Kind: chaos.Stop, Node: 3})
+		require.NotEmpty(t, linesWith(t, d.log, "keep its disks"))
 		d.replace()
 		d.recover()
 		require.Equal(t, []string{"kept"}, d.values("t"))
@@ -185,7 +201,7 @@ func TestThePlanNamesATransactionThatTheJournalLeavesOpen(t *testing.T) {
 		d.put(committed, "committed")
 		d.produce(d.newProducer(new("open")), "other", 0, time.Now(), []kmsg.Record{{}})
 		d.endTransaction(committed, true)
-		d.stopTogether()
+		d.stopWithoutWarning()
 		d.replace()
 		warnings := strings.Join(d.dryRun().Warnings, "\n")
 		require.Contains(t, warnings, "are aborted in other-0. ")
@@ -213,7 +229,7 @@ func (d *damaged) restoreOlderDisk() {
 func TestTheJournalOfRestoredDisksIsNotMixedWithTheOneBefore(t *testing.T) {
 	withFaults(t, 1, func(t *testing.T, d *damaged) {
 		d.restoreOlderDisk()
-		require.True(t, namesUnusedJournal(d.recover()))
+		require.True(t, losesJournal(d.execute(recovery.RecoverPath, recovery.Request{Execute: true, AcceptLoss: true})))
 		d.put(d.newProducer(nil), "new")
 		d.pass(3 * journalLag)
 		d.replace()
@@ -226,7 +242,7 @@ func TestTheJournalOfRestoredDisksIsNotMixedWithTheOneBefore(t *testing.T) {
 func TestAnEmptyClusterGetsTheJournalThatRestoredDisksLeaveUnused(t *testing.T) {
 	withFaults(t, 1, func(t *testing.T, d *damaged) {
 		d.restoreOlderDisk()
-		require.True(t, namesUnusedJournal(d.dryRun()))
+		require.True(t, losesJournal(d.dryRun()))
 		d.pass(5 * time.Minute)
 		d.sim.Inject(chaos.Fault{Kind: chaos.Stop, Node: 1})
 		d.replace()

@@ -18,3 +18,8 @@ func JournalInterval(overrides map[string]string, static time.Duration) time.Dur
 	}
 	return min(max(interval, journalIntervalMin), journalIntervalMax)
 }
+
+// SetsJournal reports whether the cluster-wide overrides or the node's file set the journal's interval.
+func (b *Broker) SetsJournal(overrides map[string]string) bool {
+	return overrides[JournalKey] != "" || b.Static[JournalKey] != ""
+}

@@ -11,6 +11,10 @@ import (
 
 const journalStateKey = "state"
 
+// DefaultJournalFeature is registered by brokers that know the journal's default. Release 0.17 does not. It has no
+// levels.
+const DefaultJournalFeature = "strandline.default.journal"
+
 // JournalInterval returns the interval that is set for the whole cluster, or else static. 0 means no journal.
 func (i *Image) JournalInterval(static time.Duration) time.Duration {
 	return config.JournalInterval(i.BrokerConfig(cluster.NoBroker), static)

@@ -11,6 +11,8 @@ const (
 	JournalOpen JournalState = "open"
 	// JournalDropped says that nobody writes it, and that all of it is being deleted.
 	JournalDropped JournalState = "dropped"
+	// JournalCrowdedOut is JournalDropped for a store that became full. It lasts until an operator sets the journal's key.
+	JournalCrowdedOut JournalState = "crowded-out"
 )
 
 // SetJournalState changes the journal's state if that is From, and otherwise does nothing. The answer is nil.

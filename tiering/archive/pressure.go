@@ -2,22 +2,24 @@ package archive
 
 import (
 	"errors"
-	"slices"
-	"time"
 
 	"strandline/tiering/objstore"
 )
 
-// behindAge is how long a segment that goes at full speed may take before other uploads should make way.
-const behindAge = 5 * time.Second
-
-// IsBehind reports whether segments go at full speed and still wait, as on a narrow link.
-func (a *Archiver) IsBehind() bool {
-	waits := func(p PartitionStatus) bool {
-		return p.Uploading && p.LastError.Text == "" && p.PendingSegments > 0 &&
-			a.cfg.Now().Sub(p.OldestPending) > behindAge
+// IsUploading reports whether a worker is busy with a partition whose last upload has not failed. The worker may be
+// waiting for the limit on uploads, for its pace or for an encoder.
+func (a *Archiver) IsUploading() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.queue.running == 0 {
+		return false
 	}
-	return a.pacer.Rate() == 0 && slices.ContainsFunc(a.Status(), waits)
+	for _, t := range a.tasks {
+		if t.running && t.lastErr == nil {
+			return true
+		}
+	}
+	return false
 }
 
 // AwaitsRoom reports whether segments wait because the store is full.

@@ -30,7 +30,7 @@ func TestSegmentsAwaitRoomOnlyInAFullStore(t *testing.T) {
 			w.start()
 			w.pass(10 * time.Second)
 			require.Equal(t, errors.Is(class, objstore.ErrFull), w.a.AwaitsRoom())
-			require.False(t, w.a.IsBehind(), "a failure says nothing about the link")
+			require.False(t, w.a.IsUploading(), "a failure says nothing about the link")
 			mended.Store(true)
 			w.pass(5 * time.Minute)
 			require.False(t, w.a.AwaitsRoom())
@@ -38,7 +38,7 @@ func TestSegmentsAwaitRoomOnlyInAFullStore(t *testing.T) {
 	}
 }
 
-func TestASegmentThatTakesLongAtFullSpeedIsBehind(t *testing.T) {
+func TestTheArchiverIsUploadingUntilItsSegmentIsStored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)
 		w.store.put = func(_ context.Context, key string) error {
@@ -50,8 +50,8 @@ func TestASegmentThatTakesLongAtFullSpeedIsBehind(t *testing.T) {
 		w.replicas[0].AddSegment(1, 100)
 		w.start()
 		w.pass(15 * time.Second)
-		require.True(t, w.a.IsBehind())
+		require.True(t, w.a.IsUploading())
 		w.pass(15 * time.Second)
-		require.False(t, w.a.IsBehind())
+		require.False(t, w.a.IsUploading())
 	})
 }

@@ -11,7 +11,6 @@ type Gate interface {
 	InUse() bool
 	TierIsOff() bool
 	MayUpload() *hold.Hold
-	MayDelete(context.Context) error
 	ConfirmSweep(context.Context) error
 }
 
@@ -26,14 +25,13 @@ func (w *Writer) StoreInUse() bool {
 	return w.cfg.Gate.InUse() || (w.cfg.Broker.Static["remote.store.url"] != "" && !w.cfg.Gate.TierIsOff())
 }
 
-// confirmMayWrite returns nil if this broker may change the store. askOthers is Gate.ConfirmSweep, which also brings
-// the image up to date, or else Gate.MayDelete.
-func (w *Writer) confirmMayWrite(ctx context.Context, askOthers func(context.Context) error) error {
+// confirmMayWrite returns nil if this broker may change the store. In a cluster, it also brings the image up to date.
+func (w *Writer) confirmMayWrite(ctx context.Context) error {
 	if err := w.cfg.Guard.Problem(); err != nil || !w.cfg.Image().Clustered() {
 		return err
 	}
 	if err := w.cfg.Gate.MayUpload().Err(); err != nil {
 		return err
 	}
-	return askOthers(ctx)
+	return w.cfg.Gate.ConfirmSweep(ctx)
 }

@@ -20,15 +20,14 @@ import (
 
 // permits is a Gate and a Guard with fixed answers.
 type permits struct {
-	inUse, off                     bool
-	upload, sweep, claims, problem error
+	inUse, off             bool
+	upload, sweep, problem error
 }
 
 func (p permits) InUse() bool                        { return p.inUse }
 func (p permits) TierIsOff() bool                    { return p.off }
 func (p permits) MayUpload() *hold.Hold              { return location.HoldOf(p.upload) }
 func (p permits) ConfirmSweep(context.Context) error { return p.sweep }
-func (p permits) MayDelete(context.Context) error    { return p.claims }
 func (p permits) Problem() error                     { return p.problem }
 
 func (p permits) keeper(img *image.Image, url string) *Writer {
@@ -52,7 +51,7 @@ func TestABackupIsWantedInAStoreThatIsUsedOrNamed(t *testing.T) {
 func TestOnlyAClustersBrokerAsksTheGate(t *testing.T) {
 	no, ctx := errors.New("no"), t.Context()
 	lone, clustered := image.Empty(), images.With(t, command.NodeRegistered{Node: request.Node{ID: 1}})
-	confirm := func(p permits, img *image.Image) error { return p.keeper(img, "").confirmMayWrite(ctx, p.ConfirmSweep) }
+	confirm := func(p permits, img *image.Image) error { return p.keeper(img, "").confirmMayWrite(ctx) }
 	require.NoError(t, confirm(permits{upload: no, sweep: no}, lone))
 	require.ErrorIs(t, confirm(permits{problem: no}, lone), no)
 	require.NoError(t, confirm(permits{}, clustered))

@@ -7,10 +7,16 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/partition"
+	"strandline/internal/cluster"
 	"strandline/metadata/command"
 	"strandline/metadata/config"
+	"strandline/metadata/image"
 	"strandline/metadata/request"
+	"strandline/tiering/journalobject"
+	"strandline/tiering/journalobject/journaltest"
+	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
+	"strandline/tiering/objstore/faultstore"
 )
 
 func TestAnObjectStaysUntilSegmentsCoverAllItsPieces(t *testing.T) {
@@ -105,20 +111,94 @@ func TestAShortWindowErasesTheJournal(t *testing.T) {
 	})
 }
 
-func TestTheJournalMakesRoomForSegments(t *testing.T) {
+func TestAFullStoreEndsTheJournalUntilAnOperatorStartsIt(t *testing.T) {
+	refusePuts := func(w *world) { w.Add(faultstore.Rule{Verb: objstore.VerbPut, Class: objstore.ErrFull}) }
+	for name, fill := range map[string]func(*world){
+		"a segment is refused":  func(w *world) { w.full.Store(true) },
+		"the claim is refused":  func(w *world) { w.claimRefused.Store(true) },
+		"its object is refused": refusePuts,
+	} {
+		bubble(t, interval, func(t *testing.T, w *world) {
+			l := w.addTopic("t")
+			l.write(1, 10)
+			w.pass(interval)
+			fill(w)
+			l.write(1, 10)
+			w.pass(interval)
+			require.Empty(t, w.objects(), name)
+
+			w.full.Store(false)
+			w.claimRefused.Store(false)
+			w.Clear()
+			require.Error(t, w.stop(), "the disks have records that the store lacks")
+			w.start(interval)
+			w.pass(time.Hour)
+			require.Empty(t, w.objects(), name)
+			require.Contains(t, w.service.Status().Unused, "the store became full")
+			require.Equal(t, time.Hour, w.service.Status().Lag)
+
+			w.apply(image.JournalStateRecords(request.JournalDropped)...) // as the controller does for the key
+			w.pass(2 * passPause)
+			require.Equal(t, []span{{0, 2, 1, -1}}, w.spans(l), name)
+		})
+	}
+}
+
+func TestAJournalThatIsSwitchedOffMakesRoomToo(t *testing.T) {
+	bubble(t, interval, func(t *testing.T, w *world) {
+		w.addTopic("t").write(1, 10)
+		w.pass(interval)
+		w.set(config.JournalKey, "0")
+		w.claimRefused.Store(true)
+		w.pass(passPause)
+		require.Empty(t, w.objects())
+	})
+}
+
+func TestAFullStoreKeepsTheJournalThatRestoredDisksLack(t *testing.T) {
+	bubble(t, interval, func(t *testing.T, w *world) {
+		w.addTopic("t").write(1, 10)
+		w.pass(interval)
+		w.apply(image.RestoreRecords(1, request.RestoreNoticed)...)
+		w.claimRefused.Store(true)
+		w.pass(time.Hour)
+		require.Len(t, w.objects(), 1)
+	})
+}
+
+func TestAnIdleJournalSendsNoRequest(t *testing.T) {
+	bubble(t, interval, func(t *testing.T, w *world) {
+		l := w.addTopic("t")
+		requireSilence := func() {
+			t.Helper()
+			w.pass(2 * passPause)
+			calls := w.AllCalls()
+			w.pass(30 * time.Minute)
+			require.Equal(t, calls, w.AllCalls())
+		}
+		requireSilence()
+		l.write(1, 10)
+		requireSilence()
+		require.Len(t, w.objects(), 1)
+		l.upload()
+		requireSilence()
+		require.Empty(t, w.objects())
+	})
+}
+
+func TestTheLateObjectOfAFailedPutIsFound(t *testing.T) {
 	bubble(t, interval, func(t *testing.T, w *world) {
 		l := w.addTopic("t")
 		l.write(1, 10)
+		w.Add(faultstore.Rule{Verb: objstore.VerbPut, Class: objstore.ErrUnavailable})
 		w.pass(interval)
-		w.full.Store(true)
-		l.write(1, 10)
-		w.pass(interval)
+		l.upload()
+		w.pass(passPause)
+		name := journalobject.Name{Series: journalobject.Series{Generation: w.Generation()}, Broker: 1}
+		store := manifest.Writer{Store: w.inner, Layout: w.layout()}
+		journaltest.Put(t, store, name, journaltest.Records(l.status.Partition, cluster.NoLeaderEpoch, 1, 0, 1))
+		w.pass(passPause)
 		require.Empty(t, w.objects())
-		require.ErrorIs(t, w.service.Status().Late, errDropped)
-
-		w.full.Store(false)
-		w.pass(2*passPause + interval)
-		require.Equal(t, []span{{0, 2, 1, -1}}, w.spans(l))
 	})
 }
 

@@ -20,9 +20,14 @@ const (
 	rateMin = 16e6
 	// slowMin keeps the round trips of a short interval from passing for a narrow link.
 	slowMin = 2 * time.Second
-	// yieldFactor leaves the segments five sixths of a narrow link's time.
-	yieldFactor = 5
-	yieldMax    = 5 * time.Minute
+	// yieldPoll is how often the journal asks whether segments are being uploaded, where that matters.
+	yieldPoll = 100 * time.Millisecond
+	// These say when the journal tries the link again although the segments still keep it busy. A busy broker's paced
+	// uploads do that on a fast link too.
+	firstYieldMax = time.Minute
+	laterYieldMax = 5 * time.Minute
+	// writeRateMemory is about how long a burst of writes counts as their rate.
+	writeRateMemory = 5 * time.Minute
 )
 
 // lanesFor returns how many objects of a round are sent at once.
@@ -34,11 +39,56 @@ func spreadFor(bytes int64, interval time.Duration) time.Duration {
 	return min(interval*3/10, time.Duration(float64(bytes)/rateMin*float64(time.Second)))
 }
 
-// isSlow reports whether a round has taken so long that the link may not carry every byte twice.
-func isSlow(took, interval time.Duration) bool { return took > max(interval/2, slowMin) }
+// slowAfter returns how long a round may take on a link that carries every record twice.
+func slowAfter(interval time.Duration) time.Duration { return max(interval/2, slowMin) }
 
-// yieldAfter returns for how long the journal lets late segments go first after a slow round (J3).
-func yieldAfter(took time.Duration) time.Duration { return min(yieldFactor*took, yieldMax) }
+// carriesTwice reports whether a round's speed leaves room for the segments. writeRate is the producers' bytes per second,
+// or 0 before that is known.
+func carriesTwice(sentBytes int64, took time.Duration, writeRate float64) bool {
+	return writeRate > 0 && float64(sentBytes) > 2*writeRate*took.Seconds()
+}
+
+// nextWriteRate returns the producers' bytes per second, after some bytes have arrived within a time. It rises at once
+// and falls slowly, so that the pause between two bursts does not pass for spare capacity.
+func nextWriteRate(before float64, bytes int64, within time.Duration) float64 {
+	remembered := before * max(0, 1-within.Seconds()/writeRateMemory.Seconds())
+	return max(remembered, float64(bytes)/max(within, time.Second).Seconds())
+}
+
+// yielding is the time after a round has held up segments, in which the journal uses only a link that they leave idle
+// (J3). It ends early with a round that is fast enough. Its zero value is a link that is not known to be narrow.
+type yielding struct {
+	until time.Time
+	// spare is by how much the link has lately been idle for longer than the segments have used it.
+	spare time.Duration
+}
+
+func (y yielding) lasts(now time.Time) bool { return now.Before(y.until) }
+
+// pauses reports whether no round begins. A link that the segments use most of the time has no room for a second copy,
+// and a cancelled PUT leaves bytes in its buffers.
+func (y yielding) pauses(now time.Time, interval time.Duration) bool {
+	return y.lasts(now) && y.spare < interval/2
+}
+
+// afterCancel returns the state after a PUT has made way for a segment.
+func (y yielding) afterCancel(now time.Time) yielding {
+	switch {
+	case y.lasts(now):
+		return yielding{until: y.until}
+	case y.until.IsZero():
+		return yielding{until: now.Add(firstYieldMax)}
+	}
+	return yielding{until: now.Add(laterYieldMax)}
+}
+
+// afterPoll returns the state after one yieldPoll between two rounds.
+func (y yielding) afterPoll(uploading bool, interval time.Duration) yielding {
+	if uploading {
+		return yielding{y.until, max(y.spare-yieldPoll, 0)}
+	}
+	return yielding{y.until, min(y.spare+yieldPoll, interval)}
+}
 
 // nextCut returns when the round after one begins. All brokers cut their logs at the same moments, so that few
 // transactions lie across a cut.

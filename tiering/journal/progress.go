@@ -23,6 +23,9 @@ type progress struct {
 	known bool
 	// since is a time before which no unsaved record arrived. It is zero if the last round saved all.
 	since time.Time
+	// seen is the high watermark at the last look, if looked is set.
+	seen   cluster.Offset
+	looked bool
 }
 
 // savedEnd returns the offset below which the store has a log, as segments or pieces (J2).
@@ -39,6 +42,11 @@ type ledger struct {
 	logs map[cluster.TopicPartition]progress
 	// cut is when the last round read the high watermarks.
 	cut time.Time
+
+	// Only the rounds use these. arrived has the bytes that the looks since the cut have found to be new, and writeRate
+	// is as in nextWriteRate.
+	arrived   int64
+	writeRate float64
 }
 
 func newLedger(now time.Time) *ledger {
@@ -64,6 +72,10 @@ func (g *ledger) look(l *log) (behind bool) {
 	saved := g.get(l.Partition).savedEnd(l)
 	behind = saved < l.HighWatermark
 	g.update(l.Partition, func(p *progress) {
+		if p.looked {
+			g.arrived += l.bytesFrom(p.seen)
+		}
+		p.seen, p.looked = l.HighWatermark, true
 		switch begun := l.segmentBegunAt(saved); {
 		case !behind:
 			p.known, p.since = true, time.Time{}
@@ -80,7 +92,8 @@ func (g *ledger) look(l *log) (behind bool) {
 func (g *ledger) setCut(at time.Time) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.cut = at
+	g.writeRate = nextWriteRate(g.writeRate, g.arrived, at.Sub(g.cut))
+	g.cut, g.arrived = at, 0
 }
 
 // advance notes a log's last stored piece, which is zero if it has none.

@@ -151,6 +151,19 @@ func (o *Ownership) Check(ctx context.Context) (manifest.Layout, error) {
 	return layout, nil
 }
 
+// CheckDespiteFullStore is Check for a caller that makes room. It passes if the claim was free, and only a lack of room
+// has kept this process from writing it.
+func (o *Ownership) CheckDespiteFullStore(ctx context.Context) (manifest.Layout, error) {
+	layout, err := o.checkOwner(ctx)
+	if err != nil {
+		return manifest.Layout{}, err
+	}
+	if err := o.checkLease(ctx, layout.Location); err != nil && !errors.Is(err, objstore.ErrFull) {
+		return manifest.Layout{}, err
+	}
+	return layout, nil
+}
+
 // ForgetCheck makes the next Check read the owner object again, and so write it again if the store has lost it.
 func (o *Ownership) ForgetCheck() {
 	o.mu.Lock()

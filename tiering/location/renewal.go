@@ -57,6 +57,12 @@ func (o *Ownership) RenewalFailure() error {
 	return l.failure
 }
 
+// AwaitsRoom reports whether there is a RenewalFailure because the store is full.
+func (o *Ownership) AwaitsRoom() bool {
+	failure, fails := errors.AsType[*renewalError](o.RenewalFailure())
+	return fails && errors.Is(failure.cause, objstore.ErrFull)
+}
+
 // RenewalFailed returns a channel that is signalled when a renewal fails. After this cluster takes the location over,
 // the first successful check and renewal signal it too. The channel supports one receiver, and unread signals are
 // coalesced.

@@ -9,6 +9,9 @@ import (
 // markerDelay bounds how long a whole cluster takes to write the markers of a commit that it has acknowledged.
 const markerDelay = 500 * time.Millisecond
 
+// trimDelay bounds how long a whole cluster takes to save a deletion that it has acknowledged. A stop does not shorten it.
+const trimDelay = 1500 * time.Millisecond
+
 // Within returns the part of a read that lies in the range of another event.
 func (e Event) Within(other Event) Event {
 	e.Offset = max(e.Offset, other.Offset)
@@ -71,7 +74,7 @@ func (c *checker) checkJournal() {
 	// A cluster that is stopping may lack the replicas to commit a marker.
 	commitsUntil := slices.MinFunc([]time.Time{until, promise.At}, time.Time.Compare).Add(-markerDelay)
 	for _, e := range c.of(Deleted) {
-		if e.At.Before(until) && got.Offset < e.Offset {
+		if e.At.Before(until) && e.At.Before(promise.At.Add(-trimDelay)) && got.Offset < e.Offset {
 			c.fail(StaysDeleted, "the recovered log starts at %d, but records below %d were deleted", got.Offset, e.Offset)
 		}
 	}
