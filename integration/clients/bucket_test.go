@@ -21,7 +21,7 @@ func TestBucketTopicsThroughKills(t *testing.T) {
 	t.Parallel()
 	set := quickGroups()
 	set["producer.id.expiration.check.interval.ms"] = "100"
-	set["broker.session.timeout.ms"] = "9000" // Metadata lists a killed broker for that long
+	set["broker.session.timeout.ms"] = "12000" // Metadata lists a killed broker for that long
 	c := kit.StartZones(t, set)
 	kinds := []string{"java consumer", "confluent eager", "franz-go cooperative"}
 	if kit.AllCases() {

@@ -22,8 +22,13 @@ import (
 const ClusterTimeout = time.Minute
 
 // longSession outlasts every wait of a test. It names the interval that a cluster has by
-// default, because a session alone would change the interval to two seconds.
-var longSession = map[string]string{"broker.session.timeout.ms": "600000", "broker.heartbeat.interval.ms": "1000"}
+// default, because a session alone would change the interval to two seconds. The quorum's timeout
+// cannot be as long, because replacing a frozen controller takes up to three of them.
+var longSession = map[string]string{
+	"broker.session.timeout.ms":          "600000",
+	"broker.heartbeat.interval.ms":       "1000",
+	"controller.quorum.fetch.timeout.ms": "2000",
+}
 
 // Cluster is a set of server processes with one configuration. Node ids start at 1.
 // Each node keeps its client and controller addresses across restarts.

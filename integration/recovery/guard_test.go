@@ -67,7 +67,6 @@ func TestARestoredClusterDoesNotWriteOverTheStore(t *testing.T) {
 	t.Parallel()
 	const advice = "strandline tier recover --execute"
 	dir, store := folderStore(t)
-	store["broker.session.timeout.ms"], store["broker.heartbeat.interval.ms"] = "3000", "300"
 	s := startSite(t, 3, store)
 	s.create("t", 1)
 	s.create("idle", 1)
