@@ -13,6 +13,7 @@ import (
 // LimitMemory makes a cgroup with that limit, in which only the server runs from its next start on. The cgroup is below
 // the test's own, so every limit of the test still applies. Where it cannot be made, the test skips with the reason.
 func (s *Server) LimitMemory(bytes int64) {
+	MeasuresMemory(s.t)
 	s.t.Helper()
 	skip := func(reason any) {
 		s.t.Helper()

@@ -5,6 +5,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 )
@@ -21,6 +22,13 @@ type Process struct {
 	Descriptors       int
 	Threads           int
 }
+
+// measuringMemory has the tests that have called MeasuresMemory.
+var measuringMemory sync.Map
+
+// MeasuresMemory makes the servers that a test starts from now on collect their garbage as users' servers do. Otherwise
+// they inherit testrun's GOGC, which lets the heap grow further.
+func MeasuresMemory(t testing.TB) { measuringMemory.Store(t, true) }
 
 // ProcessOf reads a process's figures from /proc.
 func ProcessOf(t testing.TB, pid int) Process {

@@ -211,6 +211,9 @@ func (s *Server) Spawn() {
 	s.cmd = exec.Command(line[0], line[1:]...)
 	s.frozen.Store(false)
 	s.cmd.Env, s.cmd.Dir = append(os.Environ(), s.env...), s.Dir // the default tier lies under the working directory
+	if _, measured := measuringMemory.Load(s.t); measured {
+		s.cmd.Env = append(s.cmd.Env, "GOGC=100")
+	}
 	log, err := os.CreateTemp(s.logDir, "stderr-")
 	if err != nil {
 		s.t.Fatal(err)

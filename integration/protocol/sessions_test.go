@@ -21,6 +21,7 @@ import (
 // read in a session from their records, and what is kept for them is bounded.
 func TestSessionForEveryFetch(t *testing.T) {
 	t.Parallel()
+	kit.MeasuresMemory(t)
 	const slots, greedy, partitions = 20, 4, 3
 	s := own(t, map[string]string{"max.incremental.fetch.session.cache.slots": strconv.Itoa(slots)})
 	c := kit.Dial(t, s.Addr)

@@ -60,6 +60,7 @@ func TestManyPartitions(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers")
 	}
+	kit.MeasuresMemory(t)
 	z := size{topics: 6, partitions: 50, segments: 2, records: 10, valueBytes: 100}
 	sys := newSystem(t, nil)
 	s := sys.Server

@@ -217,6 +217,12 @@ func (r run) prepare() error {
 		if err := os.Setenv("STRANDLINE_LONG", "1"); err != nil {
 			return err
 		}
+	} else if os.Getenv("GOGC") == "" && os.Getenv("STRANDLINE_LONG") == "" {
+		// Most processes of the tests are short-lived and small. Fewer collections spare a quarter of their CPU time.
+		// kit.MeasuresMemory gives a server Go's default back.
+		if err := os.Setenv("GOGC", "400"); err != nil {
+			return err
+		}
 	}
 	return os.Chdir(r.dir)
 }

@@ -75,6 +75,20 @@ func (r run) filter(pkg string) (flags []string, found bool) {
 	return r.set.filter(pkg)
 }
 
+// filterIn returns the flags that select a package's tests in one part. A package of slowWithRace is in two parts.
+func (r run) filterIn(p part, pkg string) []string {
+	spared := r.sparedByRace(pkg)
+	switch {
+	case len(spared) == 0:
+		flags, _ := r.filter(pkg)
+		return flags
+	case p == racePart:
+		return selecting("-skip", spared)
+	default:
+		return selecting("-run", spared)
+	}
+}
+
 // nightlyTests returns the entries of that table which this run takes.
 func (r run) nightlyTests() table {
 	if !r.inRelease {
@@ -107,6 +121,9 @@ func (r run) parts() (map[part][]string, error) {
 		if found && len(p.TestGoFiles)+len(p.XTestGoFiles) > 0 {
 			name := r.partOf(p)
 			parts[name] = append(parts[name], p.ImportPath)
+			if len(r.sparedByRace(p.ImportPath)) > 0 {
+				parts[unitPart] = append(parts[unitPart], p.ImportPath)
+			}
 		}
 	}
 	return parts, nil

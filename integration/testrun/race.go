@@ -18,8 +18,57 @@ var sequential = map[string]string{
 	"tiering/segmentobject":  "a test counts with an atomic",
 }
 
+// slowWithRace names the tests that -race=core runs without the race detector, which makes them about seven times
+// slower. Each repeats one case for many seeds, calls, bytes or objects, and the other tests of its package run the
+// same goroutines with the detector. make nightly-race gives it to these too.
+var slowWithRace = table{
+	"broker/groupcoord": {
+		"TestOffsetsFollowTheModel", "TestThousandsOfMembersAreMissed", "TestRetentionCountsFromTheLastReaderOrCommit",
+		"TestOffsetsOfALongNameGo", "TestThePassTakesManyGroupsAndPartitionsInSteps",
+	},
+	"broker/replicas": {
+		"TestSteadyLogsAreSyncedByAge", "TestDamagedDerivedFiles", "TestErrorDuringAMove", "TestPowerLossDuringAMove",
+		"TestSoleReplicasGetOnlyTheSyncsThatOldRecordsLeave", "TestSoleReplicasTakeTurnsOnASlowDisk",
+	},
+	"broker/storage/keyindex": {"TestKeysAreForgottenOnlyAtCommit"},
+	"broker/storage/locallog": {
+		"TestVerifiedReadReturnsNoFlippedBit", "TestRewriteIsAllOrNothing", "TestPowerLossMidway", "TestEveryFailingCall",
+		"TestSalvageCanBeInterruptedAtEachStep", "TestErrorAtEveryCallOfARewrite", "TestAgainstATwin", "TestWrongEpochFile",
+		"TestRecoveryKeepsSyncedRecordsAfterABadBlock", "TestEveryDamagedByteOfAnIndex", "TestErrorAtEveryCall",
+	},
+	"broker/storage/segment": {
+		"TestRangesAreThoseOfAScan",
+		"TestFirstAtTimeFromAndBelow",
+		"TestMaxTimestampBetweenOffsets",
+		"TestTableSearchInFile",
+	},
+	"metadata/node": {
+		"TestNewestBackupStartsLast", "TestRestoredNodesStartInAnyOrder", "TestTimeToFence", "TestFormsInAnyOrder",
+		"TestAStartingNodeGetsNoSnapshot", "TestTheLastVoterLeadsAgainAndItsReplacementsVote", "TestWipedVotersNeverFound",
+		"TestDivergedNodeIsNotElected", "TestVotersThatTheSurvivorNeverKnewDoNotOverruleIt", "TestEveryCallFails",
+	},
+	"metadata/store": {"TestEveryCallFails", "TestFullMemTablesLeaveRoomForBlocks", "TestDamagedManifestLeavesNoHole"},
+	"tiering/flush":  {"TestTheSizingExamplesKeepTheirLag"},
+	"tiering/remotelog": {
+		"TestTheBudgetIsSharedAndComesBack", "TestManyReadersWasteNothing", "TestOneReaderKeepsUpWithPlainGets",
+		"TestTheWindowFollowsTheReader", "TestEveryDamagedByteIsFound",
+	},
+	"tiering/sweep": {
+		"TestWindowOfABusyPartition", "TestManyDeadSegmentsAreDeletedInBatches", "TestEveryCallMayFail",
+		"TestObjectsThatStayHoldUpNoLaterBatch",
+	},
+}
+
+// sparedByRace returns the tests of a package that this run keeps from the race detector.
+func (r run) sparedByRace(pkg string) []string {
+	if !r.onlyCore || r.chosen {
+		return nil
+	}
+	return slowWithRace[strings.TrimPrefix(pkg, module)]
+}
+
 // inCore reports whether -race=core reaches a package. The others would have the clouds' and
-// the schemas' libraries compiled a second time. make nightly-race names them too.
+// the schemas' libraries compiled a second time. make nightly-race has them too.
 func inCore(pkg string) bool {
 	if pkg == module+"server/admin" { // it imports none of those libraries
 		return true

@@ -46,3 +46,20 @@ func TestTheGateGivesTheRaceDetectorToTheCore(t *testing.T) {
 		racePart: {module + "broker/txncoord"},
 	}, parts)
 }
+
+func TestTheGateRunsASlowTestOnceWithoutTheRaceDetector(t *testing.T) {
+	r, err := parse([]string{"quick", "-race=core"})
+	require.NoError(t, err)
+	r.patterns = []string{module + "tiering/flush"}
+	parts, err := r.parts()
+	require.NoError(t, err)
+	require.Equal(t, map[part][]string{unitPart: r.patterns, racePart: r.patterns}, parts)
+	require.Equal(t, []string{"-skip=^TestTheSizingExamplesKeepTheirLag$"}, r.filterIn(racePart, r.patterns[0]))
+	require.Equal(t, []string{"-run=^TestTheSizingExamplesKeepTheirLag$"}, r.filterIn(unitPart, r.patterns[0]))
+
+	// filterIn would drop the entries of the other tables.
+	for pkg := range slowWithRace {
+		flags, _ := quick.filter(module + pkg)
+		require.Empty(t, flags, pkg)
+	}
+}

@@ -135,14 +135,14 @@ func (r run) unit(j job) bool {
 	whole.packages = nil
 	divided := whole
 	for _, pkg := range j.packages {
-		if filter, _ := r.set.filter(pkg); filter == nil {
+		if r.filterIn(j.part, pkg) == nil {
 			whole.packages = append(whole.packages, pkg)
 		} else {
 			divided.packages = append(divided.packages, pkg)
 		}
 	}
 	ok := len(whole.packages) == 0 || r.goTest(whole)
-	return r.each(1, divided) && ok
+	return r.each(2, divided) && ok
 }
 
 // each gives every package a go test with its own filter, and runs width at a time.
@@ -154,9 +154,8 @@ func (r run) each(width int, j job) bool {
 		places <- struct{}{}
 		running.Go(func() {
 			defer func() { <-places }()
-			filter, _ := r.filter(pkg)
 			one := j
-			one.flags = slices.Concat(j.flags, filter)
+			one.flags = slices.Concat(j.flags, r.filterIn(j.part, pkg))
 			one.packages = []string{pkg}
 			if !r.goTest(one) {
 				failed.Store(true)

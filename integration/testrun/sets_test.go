@@ -66,7 +66,7 @@ func TestTheTablesNameTestsThatExist(t *testing.T) {
 	for _, pkg := range slices.Concat(supportPackages, nightlySuites, simulatedSuites, []string{smokePackage, deployPackage}) {
 		require.DirExists(t, filepath.Join("../..", pkg))
 	}
-	for _, tests := range []table{toolTests, nightlyTests} {
+	for _, tests := range []table{toolTests, nightlyTests, slowWithRace} {
 		for pkg, entries := range tests {
 			files, err := filepath.Glob(filepath.Join("../..", pkg, "*_test.go"))
 			require.NoError(t, err)
@@ -80,7 +80,7 @@ func TestTheTablesNameTestsThatExist(t *testing.T) {
 			for _, entry := range entries {
 				name, _, _ := strings.Cut(entry, "/")
 				if !regexp.MustCompile(`\nfunc ` + name + `\(`).Match(source) {
-					t.Errorf("%s has no %s: correct sets.go or nightly.go", pkg, name)
+					t.Errorf("%s has no %s: correct sets.go, nightly.go or race.go", pkg, name)
 				}
 			}
 		}

@@ -34,7 +34,7 @@ type tally struct {
 	packageEnded chan struct{} // for reportWaits
 
 	mu                      sync.Mutex
-	expected                int // packages
+	expected, ended         int // packages, once for each part that has them
 	passed, failed, skipped int
 	withoutATest            []string // the packages that passed although none of their tests ran
 	failures                []string // the name and first lines of each
@@ -211,6 +211,7 @@ func (t *tally) finishTest(p *progress, e event) {
 // trace of a goroutine's panic or of a timeout is in the output of one of them.
 func (t *tally) finishPackage(p *progress, e event) {
 	t.packageSeconds[e.Package] += e.Elapsed
+	t.ended++
 	if e.Action == "fail" {
 		for _, test := range slices.Sorted(maps.Keys(p.output)) {
 			lines := p.output[test]
@@ -236,7 +237,7 @@ func (t *tally) finishPackage(p *progress, e event) {
 		took = "cached"
 	}
 	if e.Action != "skip" {
-		fmt.Fprintf(t.out, "%-5s %s %s (%d of %d)\n", e.Action, e.Package, took, len(t.packageSeconds), t.expected)
+		fmt.Fprintf(t.out, "%-5s %s %s (%d of %d)\n", e.Action, e.Package, took, t.ended, t.expected)
 	}
 	select {
 	case t.packageEnded <- struct{}{}:

@@ -49,5 +49,5 @@ func (t *tally) reportWait(elapsed time.Duration) {
 		doing = "running " + strings.Join(running, ", ")
 	}
 	fmt.Fprintf(t.out, "...   %d of %d packages after %.0f s; %s\n",
-		len(t.packageSeconds), t.expected, elapsed.Seconds(), doing)
+		t.ended, t.expected, elapsed.Seconds(), doing)
 }

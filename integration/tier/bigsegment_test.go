@@ -60,6 +60,7 @@ func fill(t *testing.T, addr, topic string, total int64) (records int64) {
 // middle with an empty cache.
 func TestLargeSegment(t *testing.T) {
 	t.Parallel()
+	kit.MeasuresMemory(t)
 	segmentBytes, cacheLimit := int64(192<<20), int64(16<<20)
 	if kit.Long() {
 		segmentBytes = 1 << 30

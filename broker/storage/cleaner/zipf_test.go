@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"runtime/debug"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -116,8 +117,9 @@ func heapBytes() uint64 {
 	return m.HeapAlloc
 }
 
-// watchHeap notes the highest use of the heap until it is stopped.
+// watchHeap notes the highest use of the heap until it is stopped. Garbage counts too, so Go's default for it applies.
 func watchHeap() (highest func() uint64, stop func()) {
+	percent := debug.SetGCPercent(100)
 	var most atomic.Uint64
 	done, ended := make(chan struct{}), make(chan struct{})
 	go func() {
@@ -133,7 +135,11 @@ func watchHeap() (highest func() uint64, stop func()) {
 			most.Store(max(most.Load(), m.HeapAlloc))
 		}
 	}()
-	return most.Load, func() { close(done); <-ended }
+	return most.Load, func() {
+		close(done)
+		<-ended
+		debug.SetGCPercent(percent)
+	}
 }
 
 // checkLatest reads the whole log and checks that only each key's last written
