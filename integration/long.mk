@@ -2,7 +2,7 @@
 
 ##@ Long tests
 
-.PHONY: test-release release-long release-deploy release-packages test-long check-suite test-apache test-store check-url fuzz
+.PHONY: gate-flags test-release release-long release-deploy release-packages test-long check-suite test-apache test-store check-url fuzz
 
 LONG = STRANDLINE_LONG=1 $(STATIC) $(if $(filter -race,$(TESTFLAGS)),CGO_ENABLED=1) $(GO) test -count=1 -parallel=2 -timeout 3h -v
 FUZZTIME ?= 30s
@@ -13,6 +13,14 @@ SINCE = $(shell sed -n 's/^const PreviousRelease = "\(.*\)"$$/\1/p' integration/
 unchanged = $(and $(SINCE),$(shell git diff --quiet '$(SINCE)' -- $(1) 2>/dev/null && echo yes))
 DEPLOYMENT = terraform integration/deploy Makefile .goreleaser.yaml
 LEFT_OUT = $(if $(call unchanged,$(DEPLOYMENT)),release-deploy release-packages)
+
+# gate-flags prints the TESTFLAGS of a STAGE of .ci/run. The nightly runs test-table and test-deploy whole.
+SHARED = go.mod integration/kit
+gate-flags-test = -race=core -count=1
+gate-flags-test-table = $(if $(call unchanged,table $(SHARED)),-run=TestExactlyOnceThroughKillsAndPauses ./integration)
+gate-flags-test-deploy = $(if $(call unchanged,$(DEPLOYMENT) $(SHARED)),-run=TestTerraformModules)
+gate-flags:
+	@echo '$(gate-flags-$(STAGE))'
 
 test-release: PARTS = $(filter-out $(LEFT_OUT),$(RELEASE_PARTS))
 test-release: export NIGHTLY_FLAGS = -release
