@@ -38,7 +38,7 @@ var pure = []string{
 	"broker/storage/leaderepoch", "broker/storage/producerstate", "broker/storage/recordbatch",
 	"broker/storage/retention", "tiering/restoreddisks/rules", "broker/security/membership",
 	"schema/registry", "admin/authority", "admin/doctor", "admin/report", "admin/units", "table/rules", "table/columns",
-	"admin/eventtext", "admin/search",
+	"admin/eventtext", "admin/search", "internal/keyhash",
 }
 
 // effects holds the claims of docs/architecture.md and the doc.go files that the import

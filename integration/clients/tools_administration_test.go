@@ -40,7 +40,7 @@ func TestKafkaFeaturesAndQuorum(t *testing.T) {
 	out, errOut, code := kit.KafkaTool(t, "", "org.apache.kafka.tools.FeatureCommand", "--bootstrap-server", s.Addr,
 		"downgrade", "--feature", "strandline.version=0")
 	require.NotZero(t, code)
-	require.Contains(t, out+errOut, "Local controller 1 only supports versions 1-10")
+	require.Contains(t, out+errOut, "Local controller 1 only supports versions 1-11")
 	status := tool(t, s, "", "MetadataQuorumCommand", "describe", "--status")
 	require.Regexp(t, `LeaderId:\s+1\n`, status)
 	require.Regexp(t,

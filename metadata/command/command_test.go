@@ -368,7 +368,7 @@ func TestLevels(t *testing.T) {
 	b, err := Encode(Command{Level: Level + 1, Records: []Record{samples["topic_deleted"]}})
 	require.NoError(t, err)
 	_, err = Decode(b)
-	require.ErrorContains(t, err, "supports level 11 of strandline.version")
+	require.ErrorContains(t, err, "supports level 12 of strandline.version")
 }
 
 func TestRefuses(t *testing.T) {
@@ -406,7 +406,7 @@ func TestUnknownRecord(t *testing.T) {
 		var ue *UnknownRecordError
 		require.True(t, errors.As(err, &ue), "%v", err)
 		require.Equal(t, Level+1, ue.Needs)
-		require.ErrorContains(t, err, "supports level 11 of strandline.version")
+		require.ErrorContains(t, err, "supports level 12 of strandline.version")
 	}
 }
 

@@ -7,18 +7,22 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
+	"strandline/metadata/config"
 	"strandline/metadata/request"
 )
 
 // Level is the highest metadata format version (feature "strandline.version") that this build can read. Commands are
 // written at the cluster's finalised level, which may be lower.
-const Level cluster.FeatureLevel = 10
+const Level cluster.FeatureLevel = 11
 
 // ReleaseOf returns the number of the first release that supports a level from 1 to Level. Releases 0.1 to 0.9 each
 // added one.
 func ReleaseOf(level cluster.FeatureLevel) string {
-	if level == 10 {
+	switch level {
+	case 10:
 		return "0.17"
+	case 11:
+		return "0.18"
 	}
 	return fmt.Sprintf("0.%d", level)
 }
@@ -95,6 +99,22 @@ func versionOf(r Record) uint64 {
 		return 2
 	}
 	return 1
+}
+
+// UsesKeyIndex reports whether r turns the key index on, or puts an object with one into the catalog. Such a record
+// must follow the raise to level 11, although its encoding is older.
+func UsesKeyIndex(r Record) bool {
+	switch r := r.(type) {
+	case TopicCreated:
+		return config.EnablesKeyIndex(config.KeyIndexKey, r.Configs[config.KeyIndexKey])
+	case ConfigsChanged:
+		return slices.ContainsFunc(r.Changes, func(c ConfigChange) bool {
+			return !c.Delete && config.EnablesKeyIndex(c.Key, c.Value)
+		})
+	case SegmentChanged:
+		return slices.ContainsFunc(objectsOf(r.Event), request.ObjectSummary.HasKeyIndex)
+	}
+	return false
 }
 
 // known reports whether this build can read the record version.

@@ -40,7 +40,8 @@
 //     unclean stop.
 //   - N4 A leader epoch rises whenever the leader changes, to none included.
 //   - N5 Validate-only runs the same checks as the real request.
-//   - N6 A command has the finalised level. A starting controller raises it to image.BaseLevel.
+//   - N6 A command has the finalised level. A starting controller raises it to image.BaseLevel, and the first
+//     use of the key index to image.NewestLevel.
 //   - N7 In a cluster, a replica counts in an election only with the directory in
 //     which it was last in sync, unless no replica has that or an operator names it.
 //   - N8 In a cluster, ISR, ELR and min ISR of a partition change in one record. The

@@ -83,3 +83,40 @@ func TestAStoredRegistrationHoldsNothingBack(t *testing.T) {
 	f.must(request.UnregisterBroker{Broker: 7})
 	require.ErrorContains(t, f.ask(request.RegisterNode{Node: gone}), "node 7 supports level 2")
 }
+
+func TestTheFirstUseOfTheKeyIndexRaisesTheLevel(t *testing.T) {
+	create := func(name, value string, validateOnly bool) request.Request {
+		return request.CreateTopics{ValidateOnly: validateOnly, Topics: []request.NewTopic{
+			{Name: name, Partitions: 1, Replication: 1, Configs: map[string]string{config.KeyIndexKey: value}},
+		}}
+	}
+	alter := func(kind request.ConfigResourceKind, name, key string) func(bool) request.Request {
+		return func(validateOnly bool) request.Request {
+			return request.AlterConfigs{ValidateOnly: validateOnly, Resources: []request.AlterConfig{
+				{Kind: kind, Name: name, Ops: []request.ConfigOp{{Key: key, Value: "true"}}},
+			}}
+		}
+	}
+	for name, use := range map[string]func(validateOnly bool) request.Request{
+		"a new topic": func(validateOnly bool) request.Request { return create("new", "TRUE", validateOnly) },
+		"a topic":     alter(request.TopicResource, "old", config.KeyIndexKey),
+		"the default": alter(request.BrokerResource, "", config.KeyIndexDefaultKey),
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFleet(t, 1)
+			voter := request.Node{ID: 7, Roles: []string{config.RoleController}, MaxLevel: image.BaseLevel}
+			f.must(request.RegisterNode{Node: voter})
+			f.must(create("old", "false", false))
+			for _, validateOnly := range []bool{true, false} {
+				require.ErrorContains(t, f.ask(use(validateOnly)), "these nodes lack: 7. Upgrade them to 0.18")
+			}
+
+			voter.MaxLevel = image.NewestLevel
+			f.must(request.RegisterNode{Node: voter})
+			f.must(use(true))
+			require.Equal(t, image.BaseLevel, f.img.Level())
+			f.must(use(false))
+			require.Equal(t, image.NewestLevel, f.img.Level())
+		})
+	}
+}

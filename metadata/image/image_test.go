@@ -117,7 +117,7 @@ func TestEnvelope(t *testing.T) {
 		ControllerEpoch: 1,
 		Sequence:        l.seq + 1,
 	})
-	require.ErrorContains(t, err, "supports level 10")
+	require.ErrorContains(t, err, "supports level 11")
 	l.refused("first record", command.ProducerIDsAllocated{Next: 5}, command.ControllerStarted{})
 	l.refused("has an id", command.ClusterCreated{ClusterID: "d"})
 	l.startController()

@@ -44,7 +44,7 @@ func TestUnknownLevelStops(t *testing.T) {
 			a := begin(t, s)
 			before := s.Applied()
 			meet(t, fs, s, a)
-			require.ErrorContains(t, fatal, "needs a version that supports level 11")
+			require.ErrorContains(t, fatal, "needs a version that supports level 12")
 			require.ErrorIs(t, s.Apply(a.entry(), uint64(a.epoch), encode(t, a.command())).(error), state.ErrStopped)
 			require.NoError(t, s.Close())
 			s = open(t, fs)

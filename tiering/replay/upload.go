@@ -48,6 +48,7 @@ func (r Rebuilder) builderFor(ctx context.Context, t *Tail) (_ *builder, err err
 		Base:        t.from.offset,
 		LeaderEpoch: max(p.Epoch, latestOf(t.spans).epoch) + 1, // R3
 		Created:     time.UnixMilli(t.Newest.CutMs),            // not the present (R4)
+		KeyIndex:    last != nil && last.Summary().HasKeyIndex(),
 	}, last), nil
 }
 

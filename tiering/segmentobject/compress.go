@@ -43,11 +43,17 @@ func (o *Object) Compress(spool FrameSpool, proceed func() error) (*Object, erro
 		return nil, err
 	}
 	f.Sections = slices.Clone(f.Sections)
-	for i := range f.Sections {
-		f.Sections[i].Position -= f.SegmentBytes - f.batchesEnd()
+	var keyIndex []byte
+	if o.keyIndex != nil {
+		keyIndex = f.keyGrid().fitKeyIndex(o.keyIndex, f.batchesEnd())
+		f.Sections = append(keyIndexSection(keyIndex, f.batchesEnd()), f.Sections[1:]...)
 	}
+	if keyIndex != nil {
+		f.FormatVersion = o.footer.FormatVersion
+	}
+	f.placeSections()
 	compressed := newObject(o.src, &f, slices.Clone(o.tail[:o.sum.IndexBytes]))
-	compressed.frames = frames
+	compressed.frames, compressed.keyIndex = frames, keyIndex
 	if !savesATenth(o.Size(), compressed.Size()) || f.indexPosition() >= f.SegmentBytes {
 		return nil, ErrIncompressible
 	}

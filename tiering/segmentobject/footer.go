@@ -12,8 +12,9 @@ import (
 )
 
 // FormatVersion is the highest version that this package reads and writes. Build
-// writes version 1 unless the object needs something of version 2. Only Compress writes version 3.
-const FormatVersion = compressedVersion
+// writes version 1 unless the object needs something of version 2. Only Compress writes version 3. An object with a key
+// index has version 4, whether it is compressed or not.
+const FormatVersion = request.KeyIndexVersion
 
 const compressedVersion = 3
 
@@ -44,8 +45,9 @@ const (
 // SectionType identifies a section of a segment object. The values are stored in objects and must not change.
 type SectionType uint16
 
-// The section types. Types 1 to 5 form the index and are stored in this order. SectionKeys (version 2) is stored before
-// them. The types from sectionBound to sectionMarkLast follow them, and hold the bound on the lowest timestamp.
+// The section types. Types 1 to 5 form the index and are stored in this order. SectionKeys (version 2) or
+// SectionKeyIndex (version 4) is stored before them. The types from sectionBound to sectionMarkLast follow them, and
+// hold the bound on the lowest timestamp.
 const (
 	SectionOffsets          SectionType = 1
 	SectionTimes            SectionType = 2
@@ -55,6 +57,7 @@ const (
 	SectionKeys             SectionType = 6
 	sectionBound            SectionType = 7
 	sectionMarkLast         SectionType = 16
+	SectionKeyIndex         SectionType = 17
 )
 
 // flagMandatory marks a section that readers must not skip: a reader that does not know its type rejects the object.
@@ -135,17 +138,33 @@ const (
 	flagSparse = 1 << iota
 	flagRewritten
 	flagImported
+	flagCompressed // only in version 4
 )
 
-// keySection returns the section of the key block, if there is one.
+// keySection returns the section of the key block or the key index, if there is one. The version says which it is.
 func (f *Footer) keySection() (Section, bool) {
-	if f.FormatVersion < 2 || len(f.Sections) == 0 || f.Sections[0].Type != SectionKeys {
+	want := SectionKeys
+	if f.FormatVersion == request.KeyIndexVersion {
+		want = SectionKeyIndex
+	}
+	if f.FormatVersion < 2 || len(f.Sections) == 0 || f.Sections[0].Type != want {
 		return Section{}, false
 	}
 	return f.Sections[0], true
 }
 
-// indexPosition is where the index begins: after the batches and the key block.
+func (f *Footer) keyGrid() keyGrid { return newKeyGrid(f.Base, f.End, f.SegmentBytes) }
+
+// placeSections lays the sections out behind the stored batches.
+func (f *Footer) placeSections() {
+	position := f.batchesEnd()
+	for i := range f.Sections {
+		f.Sections[i].Position = position
+		position += f.Sections[i].Bytes
+	}
+}
+
+// indexPosition is where the index begins: after the batches and the key block or key index.
 func (f *Footer) indexPosition() int64 {
 	keys, _ := f.keySection()
 	return f.batchesEnd() + keys.Bytes
@@ -186,6 +205,9 @@ func (f *Footer) append(b []byte) []byte {
 	}
 	if f.Imported {
 		flags |= flagImported
+	}
+	if f.FormatVersion == request.KeyIndexVersion && f.compressed() {
+		flags |= flagCompressed
 	}
 	b = be.AppendUint16(b, uint16(f.FormatVersion))
 	b = be.AppendUint16(b, flags)
@@ -276,9 +298,9 @@ func parseFooter(key string, b []byte, objectBytes int64) (*Footer, error) {
 	case v < 1:
 		return nil, corruptError(key, start, "format version %d", v)
 	}
-	chunks, sections, name := f.readFixed(&r)
+	chunks, sections, name, hasFrames := f.readFixed(&r)
 	bytesPerChunk := int64(4)
-	if f.FormatVersion == compressedVersion {
+	if hasFrames {
 		bytesPerChunk += frameEntryBytes
 	}
 	if int64(len(r.b)) != int64(name)+int64(sections)*sectionEntryBytes+int64(chunks)*bytesPerChunk {
@@ -286,14 +308,18 @@ func parseFooter(key string, b []byte, objectBytes int64) (*Footer, error) {
 			n, sections, chunks)
 	}
 	f.readTables(&r, chunks, sections, name)
+	if hasFrames {
+		f.readFrames(&r)
+	}
 	if err := f.check(start); err != nil {
 		return nil, &CorruptError{Key: key, Position: start, Cause: err}
 	}
 	return f, nil
 }
 
-func (f *Footer) readFixed(r *fieldReader) (chunks uint32, sections, topicNameLen uint16) {
+func (f *Footer) readFixed(r *fieldReader) (chunks uint32, sections, topicNameLen uint16, hasFrames bool) {
 	flags := r.u16()
+	hasFrames = f.FormatVersion == compressedVersion || (f.FormatVersion > compressedVersion && flags&flagCompressed != 0)
 	f.Sparse = flags&flagSparse != 0
 	if f.FormatVersion >= 2 {
 		f.Rewritten, f.Imported = flags&flagRewritten != 0, flags&flagImported != 0
@@ -310,7 +336,7 @@ func (f *Footer) readFixed(r *fieldReader) (chunks uint32, sections, topicNameLe
 	f.SegmentBytes = r.i64()
 	f.ChunkBytes = int64(r.u32())
 	f.BodyCRC32C = r.u32()
-	return r.u32(), r.u16(), r.u16()
+	return r.u32(), r.u16(), r.u16(), hasFrames
 }
 
 func (f *Footer) readTables(r *fieldReader, chunks uint32, sections, topicNameLen uint16) {
@@ -330,10 +356,10 @@ func (f *Footer) readTables(r *fieldReader, chunks uint32, sections, topicNameLe
 	for i := range f.ChunkCRC32C {
 		f.ChunkCRC32C[i] = r.u32()
 	}
-	if f.FormatVersion != compressedVersion {
-		return
-	}
-	f.Frames = make([]Frame, chunks)
+}
+
+func (f *Footer) readFrames(r *fieldReader) {
+	f.Frames = make([]Frame, len(f.ChunkCRC32C))
 	var position int64
 	for i := range f.Frames {
 		f.Frames[i] = Frame{Position: position, Bytes: int64(r.u32()), CRC32C: r.u32()}
