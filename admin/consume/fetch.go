@@ -3,11 +3,13 @@ package consume
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/admin/client"
+	"strandline/broker/extension"
 )
 
 // FetchPartition is what a Fetch asks of one partition.
@@ -15,6 +17,8 @@ type FetchPartition struct {
 	Partition int32
 	Offset    int64
 	BytesMax  int32
+	// End, unless 0, is the offset at which the reader will stop. It keeps the broker from reading further ahead.
+	End int64
 }
 
 // Fetch sends one sessionless Fetch request for partitions that have the same leader. On success it returns at least
@@ -33,6 +37,7 @@ func Fetch(
 		p.Partition = part.Partition
 		p.FetchOffset = part.Offset
 		p.PartitionMaxBytes = part.BytesMax
+		setEnd(&p, part.End)
 		req.Topics[0].Partitions = append(req.Topics[0].Partitions, p)
 	}
 	resp, err := req.RequestWith(ctx, conn.Broker(int(t.Partitions[parts[0].Partition].Leader)))
@@ -40,4 +45,11 @@ func Fetch(
 		return nil, cmp.Or(err, client.ErrNoAnswer)
 	}
 	return resp.Topics[0].Partitions, nil
+}
+
+// setEnd sends FetchPartition.End.
+func setEnd(p *kmsg.FetchRequestTopicPartition, end int64) {
+	if end > 0 {
+		p.UnknownTags.Set(extension.Tag, binary.BigEndian.AppendUint64(nil, uint64(end)))
+	}
 }

@@ -35,13 +35,18 @@ type Packer struct {
 	positions sync.Map
 }
 
-// firstWanted returns where reading goes on from an offset.
-func (p *Packer) firstWanted(partition int32, offset int64) int64 {
+// nextWanted returns the first wanted range that ends after an offset, or the zero value.
+func (p *Packer) nextWanted(partition int32, offset int64) Range {
 	ranges := p.Wanted[partition]
 	if i := sort.Search(len(ranges), func(i int) bool { return ranges[i].End > offset }); i < len(ranges) {
-		return max(offset, ranges[i].From)
+		return ranges[i]
 	}
-	return offset
+	return Range{}
+}
+
+// firstWanted returns where reading goes on from an offset.
+func (p *Packer) firstWanted(partition int32, offset int64) int64 {
+	return max(offset, p.nextWanted(partition, offset).From)
 }
 
 // appendPacked appends what the client gets for a partition's batches.

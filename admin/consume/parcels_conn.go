@@ -19,6 +19,9 @@ const PackedResponseBytesMax = 1 << 30
 // frameSizeBytes is the size of the length before each request and response.
 const frameSizeBytes = 4
 
+// noSessionEpoch marks a Fetch that neither uses nor opens a session.
+const noSessionEpoch = -1
+
 // Wrap returns a connection to a broker whose Fetch responses have parcels. Each Write must be one whole request, as
 // the client library's are.
 func (p *Packer) Wrap(broker net.Conn) net.Conn {
@@ -54,18 +57,28 @@ func (c *packingConn) Write(request []byte) (int, error) {
 	if fetch.IsFlexible() {
 		kmsg.SkipTags(&r)
 	}
+	headerBytes := len(request) - len(r.Src)
 	if err := fetch.ReadFrom(r.Src); err != nil {
 		return 0, fmt.Errorf("reading the client's own Fetch request: %w", err)
 	}
 	for _, t := range fetch.Topics {
-		for _, p := range t.Partitions {
+		for i, p := range t.Partitions {
 			c.packer.positions.Store(p.Partition, p.FetchOffset)
+			setEnd(&t.Partitions[i], c.packer.nextWanted(p.Partition, p.FetchOffset).End)
 		}
 	}
 	c.mu.Lock()
 	c.fetches[id], c.fetching = fetch.Version, true
 	c.mu.Unlock()
-	return c.Conn.Write(request)
+	if fetch.SessionEpoch != noSessionEpoch { // a broker takes the ends only outside a session
+		return c.Conn.Write(request)
+	}
+	withEnds := fetch.AppendTo(slices.Clone(request[:headerBytes]))
+	binary.BigEndian.PutUint32(withEnds, uint32(len(withEnds)-frameSizeBytes))
+	if _, err := c.Conn.Write(withEnds); err != nil {
+		return 0, err
+	}
+	return len(request), nil
 }
 
 func (c *packingConn) Read(p []byte) (int, error) {

@@ -148,7 +148,7 @@ func readStep(
 	asked := min(len(ranges), max(budget/batchFetchBytes, 1))
 	var parts []FetchPartition
 	for _, r := range ranges[:asked] {
-		parts = append(parts, FetchPartition{r.Partition, r.From, int32(min(budget/asked, surveyPartitionBytesMax))})
+		parts = append(parts, FetchPartition{r.Partition, r.From, int32(min(budget/asked, surveyPartitionBytesMax)), r.End})
 	}
 	answers, failed := Fetch(ctx, conn, t, client.ReadUncommitted, parts)
 	for _, answer := range answers {

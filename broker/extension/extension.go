@@ -18,6 +18,9 @@ const (
 	//
 	// In ListGroups, it names a topic. The broker may then leave out groups that have neither offsets nor assignments
 	// there. In the response, it marks the groups that are known to have offsets there.
+	//
+	// In a partition of a Fetch without a session, it holds the offset at which the reader will stop, in eight big-endian
+	// bytes. The broker then reads nothing ahead from the store beyond that offset.
 	Tag uint32 = 0x534c
 	// ActionBodyTag holds the body of an admin action. Unlike the path, it may hold credentials: only the fields that
 	// the audit log lists by name are logged.

@@ -178,6 +178,10 @@ func (rd *reader) ReadRemote(ctx context.Context, req ReadRequest) (ReadResult, 
 			}
 		}
 		bound := b.visibleEnd(req.Replica, req.ReadCommitted)
+		leavesTier := rd.firstLocalReadOffset()
+		if req.StopsAt > 0 {
+			leavesTier = min(leavesTier, req.StopsAt)
+		}
 		slice, err := rd.cfg.Remote.Read(ctx, rd.cfg.TopicPartition, RemoteRead{
 			Offset:      req.Offset,
 			Bound:       bound,
@@ -185,7 +189,7 @@ func (rd *reader) ReadRemote(ctx context.Context, req ReadRequest) (ReadResult, 
 			MinOneBatch: req.MinOneBatch,
 			Committed:   req.ReadCommitted && req.Replica < 0,
 			SkipEmptied: req.Replica < 0,
-			LocalFrom:   max(rd.firstLocalReadOffset(), req.Offset+1),
+			LocalFrom:   max(leavesTier, req.Offset+1),
 		})
 		if errors.Is(err, ErrOffsetOutOfRange) {
 			rd.refreshLogStart()

@@ -23,7 +23,7 @@ func TestStatusRequestsNeedTheirRights(t *testing.T) {
 		k.mayDescribe(nil)
 		for path := range endpoints {
 			open := path == report.WhoamiPath || path == report.QueuesPath || path == report.TraitsPath ||
-				path == report.RecordCountsPath || path == report.OtherTimesPath
+				path == report.RecordCountsPath || path == report.OtherTimesPath || path == report.OtherKeysPath
 			open = open || path == report.UndoPath || path == report.PrepareTrimPath || path == report.GroupRebalancesPath
 			open = open || path == report.HistoryPath || path == report.ExpiryPath
 			assert.Equal(k, open, k.get(path).Status != http.StatusForbidden, path)

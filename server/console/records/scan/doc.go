@@ -1,6 +1,6 @@
 // Package scan reads one page of a topic's records, forwards or backwards, from one
-// partition or from all. It sends only Metadata, ListOffsets and Fetch requests, so it
-// joins no group, commits nothing and creates no topic.
+// partition or from all. It sends only Metadata, ListOffsets and Fetch requests, and asks the
+// key index, so it joins no group, commits nothing and creates no topic.
 //
 // A page lies between two cursors, which hold an offset for each partition. Pages that
 // follow each other's cursors show each record once. Records keep their order within a

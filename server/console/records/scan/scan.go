@@ -12,7 +12,9 @@ import (
 
 	"strandline/admin/client"
 	"strandline/admin/consume"
+	"strandline/admin/report"
 	"strandline/broker/storage/recordbatch"
+	"strandline/internal/keyhash"
 )
 
 const (
@@ -34,6 +36,8 @@ type Query struct {
 	Filter   Filter // nil: every record
 	Count    int    // records in a page; with 0, the scan only finds out whether there is one more
 	Keep     RecordLimits
+	// Keys, if set, covers every record that matters to Filter. The scan then skips what the key index rules out.
+	Keys *keyhash.Probe
 
 	// Bytes and Time (0: unlimited) limit a scan, but end it only once it has made progress. Bytes counts the fetched or
 	// the decompressed size, whichever is larger.
@@ -79,6 +83,8 @@ type partitionReader struct {
 	window  int64     // how many offsets before the current position a backward Fetch starts
 	fetches int       // how many Fetch requests the last window took
 	waiting time.Time // when fetches began to return no data; zero after data arrives
+
+	keys keyLookup
 }
 
 // rankedRecord is a record with the key by which the page is sorted.
@@ -115,7 +121,7 @@ func (t *Topic) Scan(ctx context.Context, q Query) (Page, error) {
 			r.Start = min(max(r.Start, q.Floor.at(i)), r.End)
 			r.from = min(max(r.from, r.Start), r.End)
 		}
-		r.at = r.from
+		r.at, r.keys.unasked = r.from, report.OffsetRange{From: r.Start, End: r.End}
 		s.readers = append(s.readers, r)
 	}
 	for leader := int32(-1); !s.budgetSpent() && ctx.Err() == nil; {
@@ -124,6 +130,9 @@ func (t *Topic) Scan(ctx context.Context, q Query) (Page, error) {
 			break
 		}
 		leader = readers[0].Leader
+		if readers = s.skipOtherKeys(ctx, t, readers); len(readers) == 0 {
+			continue
+		}
 		select {
 		case fetchSlots <- struct{}{}:
 			s.fetchAndScan(ctx, t, readers)
@@ -188,10 +197,12 @@ func (s *scanner) partitionsForNextFetch(previousLeader int32) []*partitionReade
 func (s *scanner) fetchAndScan(ctx context.Context, t *Topic, readers []*partitionReader) {
 	parts, asked := make([]consume.FetchPartition, len(readers)), map[int32]*partitionReader{}
 	for i, r := range readers {
+		_, end := s.wantedAround(r)
 		parts[i], asked[r.Partition] = consume.FetchPartition{
 			Partition: r.Partition,
 			Offset:    s.fetchOffset(r),
 			BytesMax:  r.bytes,
+			End:       end,
 		}, r
 	}
 	fetching, cancel := context.WithTimeout(ctx, remoteReadTimeout)
@@ -231,7 +242,8 @@ func (s *scanner) fetchAndScan(ctx context.Context, t *Topic, readers []*partiti
 
 func (s *scanner) fetchOffset(r *partitionReader) int64 {
 	if s.Backward {
-		return max(r.Start, r.at-r.window)
+		from, _ := s.wantedAround(r)
+		return max(from, r.at-r.window)
 	}
 	return r.at
 }

@@ -16,8 +16,10 @@ import (
 
 	"strandline/admin/client"
 	"strandline/admin/consume"
+	"strandline/admin/report"
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
+	"strandline/internal/keyhash"
 )
 
 type abortedTransaction = kmsg.FetchResponseTopicPartitionAbortedTransaction
@@ -135,6 +137,66 @@ func randomLog(t *testing.T, random *rand.Rand) (log fakeLog, committed []record
 	return log, committed
 }
 
+// indexOf answers as a key index does. It rules out batches without a wanted offset, a few in each page.
+func indexOf(
+	random *rand.Rand, logs []fakeLog, wanted map[int32][]int64,
+) func(context.Context, []consume.Range, report.OtherKeysQuery) (report.OtherKeys, error) {
+	return func(_ context.Context, ranges []consume.Range, q report.OtherKeysQuery) (page report.OtherKeys, _ error) {
+		for _, r := range ranges {
+			batches := slices.DeleteFunc(slices.Clone(logs[r.Partition].batches), func(b recordbatch.Batch) bool {
+				return int64(b.NextOffset()) <= r.From || int64(b.BaseOffset()) >= r.End
+			})
+			switch n := 1 + random.IntN(9); {
+			case n >= len(batches):
+			case q.Backward:
+				batches = batches[len(batches)-n:]
+				r.End = int64(batches[0].BaseOffset())
+				page.Rest = append(page.Rest, report.OffsetRange(r))
+			default:
+				batches = batches[:n]
+				r.From = int64(batches[n-1].NextOffset())
+				page.Rest = append(page.Rest, report.OffsetRange(r))
+			}
+			for _, b := range batches {
+				skip := report.OffsetRange{Partition: r.Partition, From: int64(b.BaseOffset()), End: int64(b.NextOffset())}
+				if !slices.ContainsFunc(wanted[r.Partition], func(offset int64) bool { return contains(skip, offset) }) {
+					page.Skip = append(page.Skip, skip)
+				}
+			}
+		}
+		return page, nil
+	}
+}
+
+func TestASearchForAKeyFetchesOnlyWhatTheIndexLeaves(t *testing.T) {
+	for _, backward := range []bool{false, true} {
+		var log fakeLog
+		for offset := range int64(200) {
+			log.batches = append(log.batches, batchOf(recordbatch.None, offset, make([]byte, 200<<10)))
+		}
+		topic := topicOf(log)
+		topic.askOtherKeys = indexOf(rand.New(rand.NewPCG(1, 0)), []fakeLog{log}, map[int32][]int64{0: {77}})
+		q := Query{Backward: backward, Count: 10, Bytes: 1 << 40, Keys: &keyhash.Probe{}}
+		q.Filter = func(v recordbatch.RecordView) bool { return v.Offset == 77 }
+		if backward {
+			q.From = topic.Seek(t.Context(), client.Position{Kind: client.AtLatest})
+		}
+		p, err := topic.Scan(t.Context(), q)
+		require.NoError(t, err)
+		require.Len(t, p.Records, 1)
+		require.Equal(t, AtEnd, p.Ending)
+		require.EqualValues(t, 200, p.Passed)
+		require.Less(t, p.Bytes, int64(1<<20))
+
+		topic.askOtherKeys = func(context.Context, []consume.Range, report.OtherKeysQuery) (report.OtherKeys, error) {
+			return report.OtherKeys{}, client.ErrStatusUnsupported
+		}
+		p, err = topic.Scan(t.Context(), q)
+		require.NoError(t, err)
+		require.Len(t, p.Records, 1, "a failed lookup only makes the scan read more")
+	}
+}
+
 func TestPagesShowEachRecordOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for seed := range uint64(30) {
@@ -155,6 +217,9 @@ func TestPagesShowEachRecordOnce(t *testing.T) {
 				}
 			}
 			topic := topicOf(logs...)
+			if q.Filter != nil && seed%10 < 5 {
+				q.Keys, topic.askOtherKeys = &keyhash.Probe{}, indexOf(random, logs, want)
+			}
 			for i := range topic.Logs {
 				topic.Logs[i].Start = min(2, topic.Logs[i].End) // within a batch, as after DeleteRecords
 			}
