@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"log/slog"
 	"os"
 	"runtime/debug"
@@ -10,18 +11,20 @@ import (
 )
 
 // fitToMemory fits b to the memory of the machine and of the process's cgroup. It sets Go's memory limit below the
-// cgroup's, unless GOMEMLIMIT has set one.
-func fitToMemory(b *config.Broker, logger *slog.Logger) {
+// cgroup's, unless GOMEMLIMIT has set one. It returns the memory that the process can use, or 0 if that is unknown.
+func fitToMemory(b *config.Broker, logger *slog.Logger) (memoryBytes int64) {
 	root := os.DirFS("/")
 	limit := cgroup.MemoryLimit(root)
-	*b = b.FittedTo(limit, cgroup.MachineMemory(root))
+	machine := cgroup.MachineMemory(root)
+	*b = b.FittedTo(limit, machine)
 	if limit == 0 {
-		return
+		return machine
 	}
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(b.HeapLimit(limit))
 	}
 	logMemoryLimits(b, limit, debug.SetMemoryLimit(-1), logger)
+	return min(limit, cmp.Or(machine, limit))
 }
 
 // logMemoryLimits also warns if the operator's own values let the heap and the remote cache reach the cgroup's limit.

@@ -49,6 +49,8 @@
 //     archiver then tells the controller whether the object can still arrive. If not, no deletion waits for it.
 //   - A15 An object from which local compaction has removed records has the log's basis in its id. So every reader of
 //     the store can tell whether the objects end before the records that they rely on (manifest.Shortfall).
+//   - A16 The large segments that go at full speed together fit a quarter of the memory, or are only two. So the disk
+//     is read once for both passes. An upload counts for at most a minute, and those of compressed topics not at all.
 //
 // Goroutines: a scheduler, one for each busy worker and each upload, and three that
 // probe, watch and inspect the store; Close cancels them and waits.
