@@ -29,28 +29,36 @@ type catchUpRow struct {
 }
 
 func (c *comparison) catchUp(b *testing.B) {
-	for _, s := range c.sides() {
-		s.writeBacklog(b, catchUpTopic)
-	}
-	defer c.separateCores(b)()
-	for _, row := range []catchUpRow{
-		{name: "from the page cache"},
-		{name: "from the page cache, under TLS", tls: true},
-		{name: "from the disk", fromDisk: true},
-	} {
-		c.compareCatchUp(b, row)
-	}
+	c.compareCatchUp(b, catchUpRow{name: "from the page cache"})
+	c.compareCatchUp(b, catchUpRow{name: "from the page cache, under TLS", tls: true})
+}
+
+func (c *comparison) catchUpFromDisk(b *testing.B) {
+	c.compareCatchUp(b, catchUpRow{name: "from the disk", fromDisk: true})
 }
 
 // compareCatchUp gives each counted turn records of its own. A machine may evict idle pages, and Strandline verifies a
 // segment for good once one of its pages has come from the disk.
 func (c *comparison) compareCatchUp(b *testing.B, row catchUpRow) {
+	for _, s := range c.sides() {
+		if !s.topics[catchUpTopic] {
+			s.writeBacklog(b, catchUpTopic)
+		}
+	}
+	defer c.separateCores(b)()
+	// Records from the disk go into free memory. Whoever first touches such a page would pay for its return from a virtual
+	// machine's host: Strandline in its check, but Kafka's consumer in place of Kafka.
+	touchedBytes := 0
+	if row.fromDisk {
+		touchedBytes = 2 * scaled(catchUpBytes)
+	}
 	var topic string
 	c.compare(b, workload{
 		name:         "catching up on 48 partitions " + row.name,
 		topic:        catchUpTopic,
 		warmUpMax:    45 * time.Second,
 		writesLittle: true,
+		touchedBytes: touchedBytes,
 		before: func(t *turn) {
 			topic = catchUpTopic
 			if t.counted {

@@ -20,8 +20,8 @@ import (
 var kafkaLoads = flag.String("kafka.load", "", "the loads of BenchmarkKafka, separated by commas")
 
 // defaultLoads give the table in docs/performance.md, and must take under an hour.
-const defaultLoads = "Fetch,CatchUp,Gzip,Compaction,Upload,MemoryUpload,Replay,Production,LightProduction," +
-	"Commit,UnsyncedCommit,FastDiskCommit,Copy,Start"
+const defaultLoads = "Fetch,CatchUp,DiskCatchUp,Gzip,Compaction,Upload,MemoryUpload,Replay,Production," +
+	"LightProduction,Commit,UnsyncedCommit,FastDiskCommit,Copy,Start"
 
 // advisedJava is the release of Java that the manual of kit.KafkaVersion recommends.
 const advisedJava = 25
@@ -42,6 +42,7 @@ var parts = []part{
 	{"Fetch", loneSetup, (*comparison).fetchCached},
 	{"DiskRead", loneSetup, (*comparison).readFromDisk},
 	{"CatchUp", tlsSetup, (*comparison).catchUp},
+	{"DiskCatchUp", tlsSetup, (*comparison).catchUpFromDisk},
 	{"Gzip", loneSetup, (*comparison).gzip},
 	{"Compaction", compactingSetup, (*comparison).compaction},
 	{"Upload", tieredSetup, (*comparison).uploadToDisk},

@@ -50,6 +50,8 @@ type workload struct {
 	refills bool
 	// writesLittle spares the first filling too, which would evict what the load reads.
 	writesLittle bool
+	// touchedBytes of free memory are touched just before each counted turn. It is for a short load that reads the disk.
+	touchedBytes int
 	// step and round are the lengths of a turn, during the warm-up and after it.
 	step, round time.Duration
 	// warmUpMax bounds Kafka's warm-up. The bounds keep the default loads within an hour.
@@ -226,6 +228,9 @@ func (c *comparison) prepare(b *testing.B, w workload, t *turn) {
 		c.filler.fill(b)
 	}
 	c.settle(b)
+	if w.touchedBytes > 0 { // last, because the effect lasts only seconds
+		touchFreeMemory(b, w.touchedBytes)
+	}
 }
 
 // measure runs the load, and adds the values that every load has.

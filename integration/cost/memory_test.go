@@ -37,6 +37,19 @@ func prepareLoad(t testing.TB, bytes int) (release func()) {
 	return func() { require.NoError(t, unix.Munmap(memory)) }
 }
 
+// touchFreeMemory spares a load that begins at once the first touch of pages, see prepareLoad. It frees them whole, so
+// they also serve the kernel's large reads from the disk. But the host takes them back after about two seconds.
+func touchFreeMemory(t testing.TB, bytes int) {
+	memory, err := unix.Mmap(-1, 0, bytes, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
+	require.NoError(t, err)
+	_ = unix.Madvise(memory, unix.MADV_HUGEPAGE) // a kernel may lack huge pages
+	page := os.Getpagesize()
+	for at := 0; at < len(memory); at += page {
+		memory[at] = 1
+	}
+	require.NoError(t, unix.Munmap(memory))
+}
+
 // cacheFiller keeps the page cache full, as it is on a broker that has run for a day. New
 // pages then replace cached ones, which a virtual machine has not returned to its host.
 // Unlike prepareLoad, this serves a load that writes and deletes without a bound.
