@@ -2,7 +2,7 @@
 
 ##@ Benchmarks
 
-.PHONY: bench bench-kafka bench-tier bench-uploads bench-journal bench-growth bench-idle bench-partitions bench-age bench-mirror bench-bucket bench-table
+.PHONY: bench bench-kafka bench-tier bench-year bench-uploads bench-journal bench-growth bench-idle bench-partitions bench-age bench-mirror bench-bucket bench-table
 
 bench: ## Go benchmarks of the hot path
 	$(GO) test -run '^$$' -bench . -benchmem ./broker/... ./internal/... ./metadata/... ./schema/... ./tiering/...
@@ -12,6 +12,9 @@ bench-kafka: ## the README's comparison with a warm Apache Kafka; about 55 minut
 
 bench-tier: ## the tier with a store as far away as S3, beside plain requests; LOAD=OneReader runs one load
 	$(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkTier$$/$(LOAD)' -benchtime 1x -timeout 30m $(TESTFLAGS)
+
+bench-year: build ## finding a key, a field and a month in a year in a distant store, beside kcat, and erasing a key; three minutes; needs kcat and jq; RECORDS=10000000 is larger, and LOAD=JSON or LOAD=Avro runs one format
+	STRANDLINE_REQUIRE_TOOLS=1 TEST_STRANDLINE_BINARY='$(abspath $(BIN))' $(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkYear$$/$(LOAD)' -benchtime 1x -timeout 0 $(TESTFLAGS) $(if $(RECORDS),-year.records $(RECORDS))
 
 bench-uploads: ## the latency of writes beside uploads to MinIO over TLS, beside the previous release, also with GOMAXPROCS=2; a quarter of an hour; needs make tools; LOAD=Small or LOAD=Large runs one load
 	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkWritesBesideUploads$$/$(LOAD)' -benchtime 1x -timeout 30m $(TESTFLAGS)

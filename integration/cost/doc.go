@@ -18,8 +18,10 @@
 //   - Fetch: One connection reads 2 GB from the page cache for at least a second. They are one partition in batches of
 //     1 MiB. It reads on shared cores, and then with one core for the client and another for the broker.
 //   - CatchUp: On those separate cores, one connection reads 1 GB that was written over 2 s ago to 48 partitions, in
-//     batches of 16 KiB. It asks for 1 MiB of each. It reads from the page cache, also under TLS, and from the disk.
+//     batches of 16 KiB. It asks for 1 MiB of each. It reads from the page cache, also under TLS.
 //     Each turn has new records, and is repeated if the machine has evicted those that should be cached.
+//   - DiskCatchUp: This is CatchUp from the disk, without TLS. Just before each side's turn, 2 GB of free memory are
+//     touched and freed, so that nobody waits for a virtual machine's host to return pages.
 //   - Compaction: A first pass covers 2 million records of 125 bytes, with 400,000 random keys, in segments of 32 MiB.
 //     A later pass follows the change of a tenth of the keys. The clock runs from a lowering of
 //     min.cleanable.dirty.ratio until the dead records have left the files. Both sides sync what they rewrite.
@@ -120,6 +122,9 @@
 //     zones are the brokers' own count, and all figures are for each byte of keys and values.
 //   - WritesBesideUploads: each partition's connection writes on a fixed schedule, and all segments are sealed
 //     together. Large has four partitions with segments of 32 MiB, and Small has 64 with segments of 1 MiB.
+//   - Year: the commands are in year_questions_test.go, and the records in year_orders_test.go. The topic with the key
+//     index and the one without have a broker and a store each. Each row also prints the broker's and the command's
+//     shares of the CPU time, and the number of GETs.
 //   - Mirror: 8 partitions hold uncompressed records of 1 kB.
 //   - Drain: one of four brokers is emptied of a topic with 12 partitions of three replicas.
 //

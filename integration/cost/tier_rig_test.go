@@ -83,6 +83,7 @@ func (r *rig) awaitLeaders(topics ...string) {
 }
 
 type tierPartition struct {
+	Topic                                              string
 	Partition                                          int32
 	LocalStartOffset, RemoteEndOffset, PendingSegments int64
 }
