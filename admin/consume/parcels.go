@@ -98,8 +98,8 @@ func headerOf(b recordbatch.Batch) kmsg.RecordBatch {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// appendParcel appends a batch with one record, in the format of recordbatch/FORMAT.md. recordbatch.Builder would copy
-// the content twice, and cannot leave offsets out.
+// appendParcel appends a batch with one record. recordbatch.Builder would copy the content twice, and cannot leave
+// offsets out.
 func appendParcel(dst []byte, header kmsg.RecordBatch, from int64, content []byte) []byte {
 	const oneEmptyHeader = "\x02\x00\x00"
 	front := make([]byte, 2, 32) // the attributes and the timestamp's delta are 0
@@ -159,6 +159,7 @@ func (u *Unpacker) Records(parcel *kgo.Record, end int64, mayExpand func() bool)
 			return err == nil && offset < end && (offset < from || yield(u.recordOf(v), nil))
 		}
 		u.startBatch(parcel, b)
+		defer func() { u.record, u.headers = kgo.Record{}, nil }() // they would keep a whole response in memory
 		for v, err := range u.decoder.Views(b) {
 			if (err != nil && !opened) || !take(v, err) {
 				break
@@ -166,7 +167,6 @@ func (u *Unpacker) Records(parcel *kgo.Record, end int64, mayExpand func() bool)
 		}
 		if !opened && mayExpand() { // a batch that is damaged fails again
 			recordbatch.NewDecoder(expandedBytesMax).Views(b)(take)
-			u.record, u.headers = kgo.Record{}, nil // they would keep the buffer
 		}
 	}
 }

@@ -2,15 +2,20 @@ package consume
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
+	"io"
 	"math"
+	"net"
 	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"strandline/broker/extension"
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 )
@@ -98,6 +103,51 @@ func TestTheClientJumpsToTheNextWantedRange(t *testing.T) {
 	packed, next = processPacked(p, 0, log)
 	require.Error(t, packed.Err)
 	require.Zero(t, next, "a jump must not pass a damaged batch")
+}
+
+func TestAConnectionPacksFetchesAndTellsWhereTheirRangesEnd(t *testing.T) {
+	for _, version := range []int16{6, 12, 17} {
+		near, far := net.Pipe()
+		conn := (&Packer{Wanted: map[int32][]Range{2: {{From: 4, End: 10}, {From: 50, End: 60}}}}).Wrap(near)
+		sent := kmsg.NewPtrFetchRequest()
+		sent.Version = version
+		sent.Topics = []kmsg.FetchRequestTopic{
+			{Partitions: []kmsg.FetchRequestTopicPartition{{Partition: 2, FetchOffset: 4}}},
+		}
+		// Both headers have a correlation id, and then an empty list of tags in flexible versions.
+		tags := map[bool][]byte{true: {0}}[sent.IsFlexible()]
+		readFrame := func(from net.Conn, headerBytes int) []byte {
+			var size uint32
+			require.NoError(t, binary.Read(from, binary.BigEndian, &size))
+			frame := make([]byte, size)
+			_, err := io.ReadFull(from, frame)
+			require.NoError(t, err)
+			return frame[headerBytes+len(tags):]
+		}
+
+		go func() { _, _ = conn.Write(kmsg.NewRequestFormatter().AppendRequest(nil, sent, 7)) }()
+		received := kmsg.FetchRequest{Version: version}
+		require.NoError(t, received.ReadFrom(readFrame(far, 10)))
+		if sent.IsFlexible() {
+			end := extension.TagOf(&received.Topics[0].Partitions[0].UnknownTags)
+			require.EqualValues(t, 10, binary.BigEndian.Uint64(end))
+		}
+
+		answer := kmsg.FetchResponse{Version: version, Topics: []kmsg.FetchResponseTopic{
+			{
+				Partitions: []kmsg.FetchResponseTopicPartition{
+					{Partition: 2, RecordBatches: batchOfTen(0, recordbatch.Options{})},
+				},
+			},
+		}}
+		frame := kbin.AppendBytes(nil, answer.AppendTo(append([]byte{0, 0, 0, 7}, tags...)))
+		go func() { _, _ = far.Write(frame) }()
+		packed := kmsg.FetchResponse{Version: version}
+		require.NoError(t, packed.ReadFrom(readFrame(conn, 4)))
+		parcels, next := process(4, packed.Topics[0].Partitions[0].RecordBatches)
+		require.EqualValues(t, 50, next)
+		require.EqualValues(t, 4, binary.BigEndian.Uint64(parcels.Records[0].Key))
+	}
 }
 
 func TestALargeBatchIsExpandedOnlyWithPermission(t *testing.T) {

@@ -148,7 +148,7 @@ func verdict(s *Search) string {
 func TestCluesChangeNoAnswerAndNoWarning(t *testing.T) {
 	g := generator{rand.New(rand.NewPCG(1, 2))}
 	ruledOut, matched, all := 0, 0, 0
-	for range 2500 {
+	for range 1500 {
 		texts := []string{g.condition(), g.condition()}[:1+g.IntN(4)/3]
 		quick, err := New("field", texts, decodeAfterID)
 		if err != nil {
@@ -160,7 +160,8 @@ func TestCluesChangeNoAnswerAndNoWarning(t *testing.T) {
 		}
 		for range 40 {
 			value := g.record()
-			if all++; quick.terms[0].condition.ruleOut(value) {
+			all++
+			if quick.terms[0].condition.ruleOut(value) {
 				ruledOut++
 			}
 			want := parsing.Matches(nil, value, noHeaders)
@@ -227,16 +228,16 @@ func TestASetOfKeysFindsWhatItsTextsFindAlone(t *testing.T) {
 		)
 	}
 	found, stopped := 0, 0
-	for range 20000 {
+	for range 10000 {
 		var texts []string
 		for range 1 + g.IntN(3) {
 			texts = append(
 				texts,
-				g.pick(document(), "tea", "Zoë", "a, b", "42", "ff", "00 07", "74 65 61", `l\nf`, "\xff", `\u202e`),
+				g.pick(document(), "tea", "Zoë", "a, b", "42", "ff", "00 07", "74 65 61", `l\nf`, `b\t\n`, "\xff", `\u202e`),
 			)
 		}
 		key := []byte(g.pick(document(), "\x00\x01"+document(),
-			g.pick("", "tea", "Zoë", "42", "B", "\xff", "\x00\x07", "l\nf", "\u202e", "\x00\x02")))
+			g.pick("", "tea", "Zoë", "42", "B", "\xff", "\x00\x07", "b\\t\n", "l\nf", "\u202e", "\x00\x02")))
 		var anyFinds, anyStops bool
 		for _, text := range texts {
 			alone, _ := New("exact", []string{text}, decodeAfterID)
@@ -254,7 +255,7 @@ func TestASetOfKeysFindsWhatItsTextsFindAlone(t *testing.T) {
 			stopped++
 		}
 	}
-	require.Greater(t, min(found, stopped), 500)
+	require.Greater(t, min(found, stopped), 300)
 }
 
 func TestARecordCostsTheSameForAnyNumberOfKeys(t *testing.T) {

@@ -13,6 +13,9 @@ const (
 	// partitionBytesMin is what a Fetch first asks of each partition. It differs a little from the usual 1 MiB, and so
 	// tells that max.partition.fetch.bytes is not set.
 	partitionBytesMin = 1<<20 + 1
+	// skippingFetchBytes is what a read of short ranges asks of a broker. Nothing is read ahead for those, and the broker
+	// downloads only as many at once as fit into its answer.
+	skippingFetchBytes = 16 * partitionBytesMin
 	// slowPoll is a wait for records after which Fetches become small again, so that they end well within --timeout.
 	slowPoll = time.Second
 )

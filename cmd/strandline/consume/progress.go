@@ -53,7 +53,8 @@ func (p *searchProgress) advance(fetches kgo.Fetches) {
 		for len(unread) > 0 && unread[0].From <= r.Offset {
 			next := min(r.Offset+1, unread[0].End)
 			p.done += next - unread[0].From
-			if unread[0].From = next; next == unread[0].End {
+			unread[0].From = next
+			if next == unread[0].End {
 				unread = unread[1:]
 			}
 		}

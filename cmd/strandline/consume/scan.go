@@ -3,13 +3,14 @@ package consume
 import (
 	"bytes"
 	"context"
-	"iter"
 	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	ops "strandline/admin/consume"
 )
 
 const (
@@ -30,8 +31,8 @@ const (
 // or a change in what the search knows. The goroutine that polls then handles it in its place among the results.
 type scanner struct {
 	*consumeFlags
-	prints  bool // the results need their text
-	workers []*scanWorker
+	prints    bool           // the results need their text
+	unpackers []ops.Unpacker // one for each worker
 	// known is what f.searcher has learned from the results so far.
 	known atomic.Pointer[searchState]
 }
@@ -73,7 +74,7 @@ func (f *consumeFlags) newScanner(prints bool) *scanner {
 	s.known.Store(f.searcher.state())
 	cores := runtime.GOMAXPROCS(0)
 	for range cores {
-		s.workers = append(s.workers, s.newWorker(max(expandedBytesShared/cores, expandedBytesMin)))
+		s.unpackers = append(s.unpackers, ops.Unpacker{BytesMax: max(expandedBytesShared/cores, expandedBytesMin)})
 	}
 	return s
 }
@@ -136,17 +137,15 @@ func (j *scanJobs) inTurn(yield func(*scanJob) bool) {
 }
 
 // claim yields jobs to a worker.
-func (j *scanJobs) claim() iter.Seq[*scanJob] {
-	return func(yield func(*scanJob) bool) {
-		for {
-			select {
-			case j.ahead <- struct{}{}:
-			case <-j.stopped:
-				return
-			}
-			if i := int(j.claimed.Add(1)) - 1; i >= len(j.all) || !yield(j.all[i]) {
-				return
-			}
+func (j *scanJobs) claim(yield func(*scanJob) bool) {
+	for {
+		select {
+		case j.ahead <- struct{}{}:
+		case <-j.stopped:
+			return
+		}
+		if i := int(j.claimed.Add(1)) - 1; i >= len(j.all) || !yield(j.all[i]) {
+			return
 		}
 	}
 }
@@ -155,12 +154,13 @@ func (j *scanJobs) claim() iter.Seq[*scanJob] {
 // command still prints and commits the poll that it has begun.
 func (s *scanner) startWorkers(ctx context.Context, jobs *scanJobs, endOf func(int32) int64) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx) // for requests to the registry
-	jobs.ahead = make(chan struct{}, jobsAheadPerWorker*len(s.workers))
+	jobs.ahead = make(chan struct{}, jobsAheadPerWorker*len(s.unpackers))
 	var running sync.WaitGroup
-	for _, w := range s.workers[:min(len(s.workers), len(jobs.all))] {
+	for i := range min(len(s.unpackers), len(jobs.all)) {
 		running.Go(func() {
-			for job := range jobs.claim() {
-				if !w.do(ctx, job, endOf, jobs.stopped) {
+			w := scanWorker{scanner: s, unpacker: &s.unpackers[i], searcher: s.searcher.copy(), stopped: jobs.stopped}
+			for job := range jobs.claim {
+				if !w.do(ctx, job, endOf) {
 					return
 				}
 			}

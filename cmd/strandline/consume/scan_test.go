@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -21,11 +22,29 @@ import (
 	"strandline/admin/client"
 	ops "strandline/admin/consume"
 	"strandline/admin/progress"
+	"strandline/broker/storage/recordbatch"
+	"strandline/internal/cluster"
 )
 
-// pollOf returns a poll with the records, which a scanner takes as it does those of the old formats.
+// pollOf returns a poll with the records. A scanner takes those that are no parcels as it does the old formats.
 func pollOf(records []*kgo.Record) kgo.Fetches {
 	return kgo.Fetches{{Topics: []kgo.FetchTopic{{Partitions: []kgo.FetchPartition{{Records: records}}}}}}
+}
+
+// parcelsOf packs records into compressed batches, as ops.Packer delivers those.
+func parcelsOf(records []*kgo.Record) (parcels []*kgo.Record) {
+	for some := range slices.Chunk(records, 7) {
+		b := recordbatch.NewBuilder(
+			recordbatch.Options{BaseOffset: cluster.Offset(some[0].Offset), Codec: recordbatch.Snappy},
+		)
+		for _, r := range some {
+			b.Add(1, r.Key, r.Value)
+		}
+		parcels = append(parcels, &kgo.Record{
+			Offset: some[len(some)-1].Offset, Key: make([]byte, 8), Value: b.Build(), Headers: []kgo.RecordHeader{{}},
+		})
+	}
+	return parcels
 }
 
 func withCores(t *testing.T, n int) {
@@ -48,10 +67,13 @@ func onlySchemaOne(w http.ResponseWriter, r *http.Request) {
 }
 
 func mixedRecords(random *rand.Rand) (records []*kgo.Record) {
-	padding := strings.Repeat("x", 2000)
+	padding := make([]byte, 500)
 	for i := range 600 {
 		r := &kgo.Record{Offset: int64(i), Key: fmt.Append(nil, random.IntN(9)), Timestamp: time.UnixMilli(1)}
-		r.Value = fmt.Appendf(nil, `{"n":%d,"pad":"%s"}`, random.IntN(9), padding)
+		for j := range padding { // it must not compress, so that there are many jobs
+			padding[j] = byte(random.Uint32())
+		}
+		r.Value = fmt.Appendf(nil, `{"n":%d,"pad":"%x"}`, random.IntN(9), padding)
 		switch kind := random.IntN(500); {
 		case kind == 0:
 			r.Key = []byte{0xff, 0xff}
@@ -106,7 +128,8 @@ func TestAScanOnManyCoresEndsAsOneLoopDoes(t *testing.T) {
 				failures++
 				break
 			}
-			if wantNext++; found {
+			wantNext++
+			if found {
 				require.NoError(t, f.printRecord(&want, shown))
 				if printed++; printed == count {
 					wantErr = errCountReached
@@ -118,7 +141,7 @@ func TestAScanOnManyCoresEndsAsOneLoopDoes(t *testing.T) {
 		f, notes := start()
 		var got bytes.Buffer
 		g := groupReader{consumeFlags: f, out: bufio.NewWriter(&got), next: map[int32]kgo.EpochOffset{}}
-		_, err := f.newScanner(true).scan(t.Context(), pollOf(records), g.endOf, g.take)
+		_, err := f.newScanner(true).scan(t.Context(), pollOf(parcelsOf(records)), g.endOf, g.take)
 		require.NoError(t, g.out.Flush())
 		require.Equal(t, fmt.Sprint(wantErr), fmt.Sprint(err), round)
 		require.Equal(t, fmt.Sprint(wantVerdict), fmt.Sprint(f.finishSearch(t.Context(), nil)), round)

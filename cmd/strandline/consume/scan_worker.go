@@ -14,27 +14,22 @@ import (
 // stepBytes is about the memory of a scanStep, and recordBytes that of a record without its data.
 const stepBytes, recordBytes = 100, 200
 
-// scanWorker does one job of a scanner at a time. It changes nothing that other goroutines see, apart from the job.
+// scanWorker does some jobs of one poll. It changes nothing that other goroutines see, apart from the jobs.
 type scanWorker struct {
 	scanner  *scanner
-	unpacker ops.Unpacker
+	unpacker *ops.Unpacker
 	searcher *searcher // its own copy; nil without --search
-	assumed  *searchState
+	stopped  <-chan struct{}
 
+	assumed *searchState
 	job     *scanJob
-	stopped <-chan struct{}
 	results *scanResults // not sent yet
 }
 
-func (s *scanner) newWorker(expandedBytesMax int) *scanWorker {
-	return &scanWorker{scanner: s, unpacker: ops.Unpacker{BytesMax: expandedBytesMax}, searcher: s.searcher.copy()}
-}
-
 // do sends the results of a job. It returns false if no more are wanted.
-func (w *scanWorker) do(ctx context.Context, job *scanJob, endOf func(int32) int64, stopped <-chan struct{}) bool {
+func (w *scanWorker) do(ctx context.Context, job *scanJob, endOf func(int32) int64) bool {
 	defer close(job.results)
-	w.job, w.stopped, w.results = job, stopped, scanResultsPool.Get().(*scanResults)
-	defer func() { w.job, w.results = nil, nil }() // the job would keep the poll's memory
+	w.job, w.results = job, scanResultsPool.Get().(*scanResults)
 	for _, parcel := range job.parcels {
 		if !w.open(ctx, parcel, endOf(parcel.Partition)) {
 			return false
