@@ -47,6 +47,8 @@ func (conn *Connection) RequestActionWithBody(
 		return ErrActionUnknown
 	case response.Status == http.StatusServiceUnavailable:
 		return &KafkaError{Kafka: kerr.BrokerNotAvailable, Sentence: response.Error}
+	case response.Status == http.StatusNotFound:
+		return ErrActionUnknown
 	case response.Status != http.StatusOK:
 		return errors.New(response.Error)
 	}

@@ -1,26 +1,23 @@
 package erase
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"net/url"
 	"slices"
-	"strings"
 	"time"
 
 	"strandline/admin/client"
+	"strandline/admin/output"
 	"strandline/admin/report"
-	ops "strandline/admin/topic"
-	"strandline/internal/chans"
+	"strandline/admin/topic"
 	"strandline/internal/cluster"
 	"strandline/tiering/erasure"
 	"strandline/tiering/flush"
 )
 
-// recordsPerStep bounds a request.
-const recordsPerStep = 100_000
+// recordsPerRequest makes a request about 4 MB.
+const recordsPerRequest = 100_000
 
 // Request names the records to erase.
 type Request struct {
@@ -29,189 +26,194 @@ type Request struct {
 	Records []report.RecordID
 	// Force allows the erasure of a partition's last record.
 	Force bool
-	// Limited says that --timeout also bounds the wait for the proof.
+	// Limited says that --timeout also bounds the wait for the proof, and for a rewrite that stalls.
 	Limited bool
+	// Progress, if set, gets the objects and bytes that are rewritten so far, and the size of all that may be.
+	Progress func(objects, bytes, totalBytes int64)
+	// OnRewritten, if set, is called when only the proof is left.
+	OnRewritten func()
 }
 
 // Proof says that neither the store nor any broker has the records' bytes.
 type Proof struct {
 	At time.Time
-	// Records counts what this run is known to have removed, and Bytes is the size of the objects that it has written.
-	Records, Bytes int64
+	// Outcome counts what this run is known to have rewritten. It can miss an object whose leader has crashed.
+	erasure.Outcome
 }
 
-type eraser struct {
-	*client.Flags
-	topic          string
-	id             cluster.TopicID
-	records, bytes int64
+// Unseen names the copies that a Proof does not cover.
+const Unseen = "the proof cannot see the bucket's old versions and second copy, backups of disks, removed brokers, stray files outside the topic's folders, a mirror's source, other mirrors, branches, tables and dead letters"
+
+// Cost is what an erasure would rewrite, at most.
+type Cost struct {
+	Records, Objects, Bytes int64
+	// NotUploaded counts the records whose objects do not exist yet.
+	NotUploaded int64
+	// Warning is why Run would need Force, or "".
+	Warning string
+}
+
+// Check returns why the topic or the caller's rights rule an erasure out. Call it before a search, which can take days.
+// A protected topic passes unless execute is set.
+func Check(ctx context.Context, c *client.Flags, name string, execute bool) error {
+	_, err := open(ctx, c, Request{Topic: name}, execute)
+	return err
+}
+
+// Preview changes nothing.
+func Preview(ctx context.Context, c *client.Flags, r Request) (Cost, error) {
+	s, err := open(ctx, c, r, false)
+	if err != nil {
+		return Cost{}, err
+	}
+	warning, err := s.checkLogEnds(ctx)
+	if err != nil {
+		return Cost{}, err
+	}
+	plan, err := s.plan(ctx, s.records)
+	if err != nil {
+		return Cost{}, err
+	}
+	cost := costOf(plan, s.records)
+	cost.Warning = warning
+	return cost, nil
 }
 
 // Run erases the records and waits for the proof. After an error, some may be erased; the same call completes that.
 func Run(ctx context.Context, c *client.Flags, r Request) (Proof, error) {
-	e := &eraser{Flags: c, topic: r.Topic}
-	t, err := e.check(ctx, true)
+	s, err := open(ctx, c, r, true)
 	if err != nil {
 		return Proof{}, err
 	}
-	records := slices.SortedFunc(slices.Values(r.Records), func(a, b report.RecordID) int {
-		return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Offset, b.Offset))
+	plan, err := s.prepare(ctx)
+	if err != nil {
+		return Proof{}, fmt.Errorf("%w; this run has erased nothing", err)
+	}
+	if err := s.rewrite(ctx, plan); err != nil {
+		return Proof{}, fmt.Errorf("%w; the erasure is incomplete, and this run has removed at least %s",
+			err, output.Pluralize(s.outcome.Records, "record"))
+	}
+	if r.OnRewritten != nil {
+		r.OnRewritten()
+	}
+	c.Notef("consumers can no longer read the records; waiting until their bytes are gone")
+	if err := s.prove(ctx); err != nil {
+		return Proof{}, fmt.Errorf("the bytes are not gone yet: %w; run the command again for the proof", err)
+	}
+	return Proof{At: time.Now(), Outcome: s.outcome}, nil
+}
+
+// open asks whether the topic allows an erasure, and sorts the records.
+func open(ctx context.Context, c *client.Flags, r Request, changes bool) (*session, error) {
+	s := &session{Flags: c, request: r}
+	s.act = s.actOverKafka
+	var plan erasure.Plan
+	var unreachable error
+	err := s.await(ctx, func() (_ look, err error) {
+		plan, err = ask[erasure.Plan](ctx, s, cluster.NoBroker, erasure.PlanPath, erasure.Request{Changes: changes})
+		if !errors.As(err, new(obstacleError)) {
+			unreachable, err = err, nil // a wrong address or login fails at once, as in other commands
+		}
+		return failed(err)
 	})
-	for _, id := range records {
-		if id.Offset+1 == t.Partitions[id.Partition].LogEndOffset && !r.Force {
-			return Proof{}, fmt.Errorf(
-				"offset %d is the last of partition %d; write another record, or give --force",
-				id.Offset,
-				id.Partition,
-			)
-		}
+	if err = errors.Join(err, unreachable); err != nil {
+		return nil, err
 	}
-	if err := e.run(ctx, records, len(t.Partitions), r.Limited); err != nil {
-		return Proof{}, err
-	}
-	return Proof{At: time.Now(), Records: e.records, Bytes: e.bytes}, nil
+	s.topicID = plan.TopicID
+	s.records, err = sortByPartition(r.Records, len(plan.Partitions))
+	return s, err
 }
 
-func (e *eraser) flush(ctx context.Context, topic string) error {
-	path := flush.Path + "?" + url.Values{"run": {cluster.NewUUID().String()}, "topic": {topic}}.Encode()
-	for began := time.Now(); ; {
-		var p flush.Progress
-		err := e.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
-			return conn.RequestAction(ctx, conn.SeedBrokers()[0], path, &p)
-		})
-		if err != nil || p.Done {
-			return err
-		}
-		if time.Since(began) > e.Timeout+time.Minute || !chans.Sleep(ctx, client.RetryPause) {
-			return fmt.Errorf("the flush is incomplete: %s", p.Waiting)
-		}
-	}
-}
-
-func (e *eraser) check(ctx context.Context, execute bool) (report.Topic, error) {
-	t, err := ops.Status(ctx, e.Flags, e.topic)
-	id, _ := cluster.ParseUUID(t.ID)
-	e.id = cluster.TopicID(id)
-	switch {
-	case err != nil:
-	case !t.Tiered || t.Attached != "":
-		err = errors.New("only a topic with its own tier can be erased from")
-	case slices.ContainsFunc(t.Retention, func(s report.ConfigSource) bool {
-		return s.Key == "cleanup.policy" && strings.Contains(s.Value, "compact")
-	}):
-		err = errors.New("the topic is compacted; write a tombstone")
-	case t.Protected && execute:
-		err = errors.New("the topic has deletion.protection=true; lift that first")
-	}
-	return t, err
-}
-
-// step sends an Erasure to the partition's leader, and repeats it through a failover.
-func (e *eraser) step(ctx context.Context, in erasure.Step) (out erasure.Erased, err error) {
-	for began := time.Now(); ; {
-		t, failed := e.FindTopic(ctx, e.topic)
-		if err = failed; err == nil {
-			err = e.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
-				leader := conn.Broker(int(t.Partitions[in.Partition].Leader))
-				return conn.RequestActionWithBody(ctx, leader, erasure.Path, in, &out)
-			})
+func (s *session) checkLogEnds(ctx context.Context) (warning string, _ error) {
+	err := s.await(ctx, func() (look, error) {
+		t, err := topic.Status(ctx, s.Flags, s.request.Topic)
+		if err == nil && len(t.Partitions) < len(s.records) {
+			err = errors.New("the broker does not know all partitions yet")
 		}
 		if err == nil {
-			return out, nil
+			warning, err = checkLogEnds(s.records, t.Partitions)
 		}
-		if strings.Contains(err.Error(), "another record") || time.Since(began) > e.Timeout ||
-			!chans.Sleep(ctx, time.Second) {
-			return out, fmt.Errorf("%s-%d: %w; the erasure is incomplete", e.topic, in.Partition, err)
-		}
-	}
+		return failed(err)
+	})
+	return warning, err
 }
 
-func (e *eraser) run(ctx context.Context, records []report.RecordID, partitions int, limited bool) error {
-	if err := e.flush(ctx, e.topic); err != nil {
-		return err
-	}
-	first := make([]erasure.Erased, partitions)
-	for p := range int32(partitions) {
-		for in := (erasure.Step{Topic: e.id, Partition: p}); !first[p].Done; {
-			n := slices.IndexFunc(records, func(r report.RecordID) bool { return r.Partition > p })
-			if n < 0 {
-				n = len(records)
-			}
-			in.Records = nil
-			for _, r := range records[:min(n, recordsPerStep)] {
-				in.Records = append(in.Records, erasure.Record{Offset: r.Offset, Timestamp: r.Timestamp})
-			}
-			out, err := e.step(ctx, in)
-			if err != nil {
-				return err
-			}
-			passed := slices.IndexFunc(in.Records, func(r erasure.Record) bool { return r.Offset >= out.Next })
-			if passed < 0 || out.Done {
-				passed = len(in.Records)
-			}
-			records, in.From, first[p] = records[passed:], out.Next, out
-			first[p].Done = out.Done && n == passed
-			e.records, e.bytes = e.records+out.Records, e.bytes+out.Bytes
+// plan returns the objects that hold some records, and the state of each partition.
+func (s *session) plan(ctx context.Context, records [][]erasure.Record) ([]erasure.PartitionPlan, error) {
+	all := make([]erasure.PartitionPlan, len(s.records))
+	for rest, first := slices.Concat(records...), true; first || len(rest) > 0; first = false {
+		r := erasure.Request{Records: rest[:min(len(rest), recordsPerRequest)]}
+		rest = rest[len(r.Records):]
+		var plan erasure.Plan
+		if err := s.await(ctx, func() (_ look, err error) {
+			plan, err = ask[erasure.Plan](ctx, s, cluster.NoBroker, erasure.PlanPath, r)
+			return failed(err)
+		}); err != nil {
+			return nil, err
+		}
+		for p, now := range plan.Partitions[:len(all)] { // partitions that were added since have none of the records
+			now.Objects = append(all[p].Objects, now.Objects...)
+			all[p] = now
 		}
 	}
-	e.Notef("no consumer can read the records any more; %d were removed, and %d bytes rewritten", e.records, e.bytes)
-	for began, said := time.Now(), ""; ; {
-		left, flush, err := e.findCopy(ctx, first)
-		if err == nil && (said == "" || flush != nil) { // the manifests, a follower's last segment and the journal
-			err = e.flush(ctx, append(flush, e.topic)[0])
-		}
-		if err != nil {
-			left = err.Error()
-		}
-		switch {
-		case left == "":
-			e.Notef(
-				"proof: at %s, neither the store nor any replica of %s has the records",
-				time.Now().UTC().Format(time.RFC3339),
-				e.topic,
-			)
-			return nil
-		case limited && time.Since(began) > e.Timeout:
-			return fmt.Errorf("the bytes are not gone yet: %s; run the command again", left)
-		case left != said:
-			e.Notef("waiting: %s", left)
-		}
-		if said = left; !chans.Sleep(ctx, 2*time.Second) {
-			return ctx.Err()
-		}
-	}
+	return all, nil
 }
 
-// findCopy names a place that may still have erased records. flush has the topic whose flush helps, or "" for all.
-func (e *eraser) findCopy(ctx context.Context, first []erasure.Erased) (place string, flush []string, _ error) {
-	t, err := ops.Status(ctx, e.Flags, e.topic)
+func costOf(plan []erasure.PartitionPlan, records [][]erasure.Record) (cost Cost) {
+	for p, part := range plan {
+		cost.Records += int64(len(records[p]))
+		cost.NotUploaded += int64(len(notUploaded(part, records[p])))
+		counted := map[cluster.Offset]bool{} // the requests for a long list can name an object twice
+		for _, o := range part.Objects {
+			if !counted[o.Base] {
+				counted[o.Base] = true
+				cost.Objects++
+				cost.Bytes += o.Bytes
+			}
+		}
+	}
+	return cost
+}
+
+func notUploaded(part erasure.PartitionPlan, records []erasure.Record) []erasure.Record {
+	return erasure.From(records, max(part.RemoteEnd, part.LogStart))
+}
+
+// prepare brings the records into the store, and makes every refusal that needs no object's content.
+func (s *session) prepare(ctx context.Context) ([]erasure.PartitionPlan, error) {
+	warning, err := s.checkLogEnds(ctx)
 	if err != nil {
-		return "", nil, err
+		return nil, err
 	}
-	for p, was := range first {
-		for _, id := range t.Partitions[p].Replicas {
-			i := slices.IndexFunc(
-				t.Partitions[p].Copies,
-				func(c report.ReplicaState) bool { return c.Broker == id && c.Offline == "" },
-			)
-			if i < 0 && was.Floor > 0 {
-				return fmt.Sprintf("broker %d does not answer for its replica of partition %d", id, p), nil, nil
-			} else if i >= 0 && t.Partitions[p].Copies[i].LocalStartOffset < was.Floor {
-				return fmt.Sprintf("broker %d has old segments of partition %d", id, p), []string{e.topic}, nil
-			}
-		}
-		now, err := e.step(ctx, erasure.Step{Topic: e.id, Partition: int32(p), From: 1 << 62})
-		if err != nil {
-			return "", nil, err
-		}
-		for _, key := range now.Leftovers {
-			if slices.Contains(was.Leftovers, key) {
-				if strings.Contains(key, "journal/") {
-					flush = []string{""}
-				}
-				return "the store has " + key, flush, nil
-			}
+	if warning != "" && !s.request.Force {
+		return nil, erasure.Refusal(warning)
+	}
+	var flushed flush.Progress
+	if err := s.await(ctx, func() (_ look, err error) {
+		flushed, err = s.flush(ctx, s.request.Topic)
+		return failed(err)
+	}); err != nil {
+		return nil, err
+	}
+	plan, err := s.plan(ctx, s.records)
+	if err != nil {
+		return nil, err
+	}
+	for p, part := range plan {
+		if late := notUploaded(part, s.records[p]); len(late) > 0 {
+			return nil, erasure.Refusal(fmt.Sprintf("offset %d of partition %d is not in the store%s",
+				late[0].Offset, p, gapReason(flushed, s.request.Topic, int32(p))))
 		}
 	}
-	return "", nil, nil
+	return plan, nil
+}
+
+// gapReason returns why a flush has left records of a partition out, after a colon, or "".
+func gapReason(flushed flush.Progress, name string, partition int32) string {
+	for _, gap := range flushed.NotCovered {
+		if gap.Topic == name && (gap.Partition == partition || gap.Partition < 0) {
+			return ": " + gap.Reason
+		}
+	}
+	return ""
 }

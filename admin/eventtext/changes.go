@@ -124,6 +124,7 @@ var actionDeeds = map[string]string{
 	report.PromoteMirrorPath:      "started the promotion of a mirror",
 	report.FailOverMirrorPath:     "started the failover of a mirror",
 	report.ResumeWithoutStorePath: "resumed retention without the store",
+	"/topic/erase":                "started an erasure",
 	"/tier/flush":                 "started a flush of the tier",
 	"/tier/recover":               "started a recovery",
 	"/tier/attach":                "started to attach topics",

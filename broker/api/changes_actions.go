@@ -42,7 +42,7 @@ func (h *Handler) auditAction(c call, req kmsg.Request, resp kmsg.Response, log 
 	action, query, _ := strings.Cut(string(extension.TagOf(&asked.UnknownTags)), "?")
 	values, _ := url.ParseQuery(query)
 	item := "action " + action
-	for _, key := range []string{"broker", "node", "level", "name", "topic", "execute"} {
+	for _, key := range []string{"broker", "node", "level", "name", "topic", "records", "execute"} {
 		if values.Has(key) {
 			item += fmt.Sprintf(", %s %q", key, strings.Join(values[key], ","))
 		}
@@ -54,6 +54,8 @@ func (h *Handler) auditAction(c call, req kmsg.Request, resp kmsg.Response, log 
 			Action: action,
 			Topic:  strings.Join(values["topic"], ","),
 			Values: auditedMirrorValues(extension.ActionBodyOf(&asked.UnknownTags)),
+			// Only an erasure counts records.
+			Destructive: values.Has("records"),
 		})
 	}
 }

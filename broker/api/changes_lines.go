@@ -76,7 +76,7 @@ func (h *Handler) writeChangeLines(c call, lines *changeLines) {
 		rights := h.rights(c)
 		change := line.Change
 		change.API = rights.API
-		change.Destructive = slices.Contains(destructiveAPIs, kmsg.Key(c.Key))
+		change.Destructive = change.Destructive || slices.Contains(destructiveAPIs, kmsg.Key(c.Key))
 		change.ClientID = string(c.ClientID)
 		change.Result = strings.Join(line.results, ",")
 		if line.moreItems > 0 {

@@ -71,7 +71,7 @@ var effects = []struct {
 			// These run in the command line or in tests.
 			"cmd/strandline", "cmd/strandline/acl", "cmd/strandline/group", "cmd/strandline/kubernetes",
 			"cmd/strandline/schema", "cmd/strandline/security", "cmd/strandline/server", "cmd/strandline/tier",
-			"cmd/strandline/user",
+			"cmd/strandline/topic", "cmd/strandline/user",
 			"tiering/move", "tiering/objstore/objstoretest", "table", "strandlinetest",
 		},
 	},
@@ -108,7 +108,7 @@ var effects = []struct {
 		uses: `.*/(cobra|pflag)\.\w+|(os|.*/admin/output)\.(Std(in|out|err)|Print\w*)`,
 		never: []string{
 			"admin/acl", "admin/cluster", "admin/consume", "admin/group", "admin/produce", "admin/quota", "admin/tier",
-			"admin/topic", "admin/txn", "admin/user",
+			"admin/erase", "admin/topic", "admin/txn", "admin/user",
 		},
 	},
 	{

@@ -102,9 +102,21 @@ func TestDefaultPolicyCannotCompactATieredTopic(t *testing.T) {
 		"Set cleanup.policy on the topic itself")
 }
 
-func TestOnlyACompactedTopicIsRewritten(t *testing.T) {
+func TestAnErasureIsSwappedInUnlessTheTopicIsProtected(t *testing.T) {
 	f := tieredFleet(t)
 	start, swap := f.rewriteOfA()
+	f.must(start)
+	f.must(setting("deletion.protection", "true"))
+	require.ErrorContains(t, f.ask(swap), "deletion.protection")
+	f.must(setting("deletion.protection", "false"))
+	f.must(swap)
+	require.EqualValues(t, 100, f.summary().Floor)
+}
+
+func TestOnlyACompactedTopicIsCompacted(t *testing.T) {
+	f := tieredFleet(t)
+	start, swap := f.rewriteOfA()
+	swap.FilteredAt = 100
 	f.must(setting(policyKey, "compact"))
 	f.must(start)
 	f.must(setting(policyKey, "delete"))

@@ -77,6 +77,8 @@ func changedNothing(result any) bool {
 		return !r.Done && len(r.Failures) == 0
 	case report.RebalancePlan:
 		return r.Load != nil && r.Load.Lacks != ""
+	case interface{ ChangedNothing() bool }:
+		return r.ChangedNothing()
 	}
 	return false
 }

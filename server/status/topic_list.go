@@ -111,8 +111,19 @@ func (r *Reporter) recordCounts(ctx context.Context, q Query) (map[string]report
 		mayBeCompacted := !q.showsConfigs(t) || isCompacted(t)
 		counts[t.Name] = report.RecordCount{
 			Offsets: sum.Offsets,
-			Sparse:  transactions || mayBeCompacted || t.IsMirror() || t.IsAttached(),
+			Sparse:  transactions || mayBeCompacted || t.IsMirror() || t.IsAttached() || r.hasRewrittenObjects(t),
 		}
 	}
 	return counts, nil
+}
+
+// hasRewrittenObjects reports whether an erasure, or earlier compaction, may have left gaps among a topic's offsets.
+func (r *Reporter) hasRewrittenObjects(t *image.Topic) bool {
+	for i := range t.Partitions {
+		sum, _ := r.Meta.Catalog().Summary(cluster.TopicPartition{Topic: t.ID, Partition: int32(i)})
+		if sum.Floor > sum.LogStart {
+			return true
+		}
+	}
+	return false
 }

@@ -31,6 +31,8 @@ type Compactor struct {
 	cancel context.CancelFunc
 	done   sync.WaitGroup
 	counts struct{ rewrites, failures, records, indexed, downloaded, uploaded, removed atomic.Int64 }
+	// eraseTimeout lets the uploads of Erase learn from each other. Only Erase uses it.
+	eraseTimeout upload.AdaptiveTimeout
 
 	mu      sync.Mutex
 	tasks   map[cluster.TopicPartition]*partitionTask

@@ -23,6 +23,11 @@
 // min.cleanable.dirty.ratio, when max.compaction.lag.ms requires it, when enough
 // tombstones wait for it, or to merge it with small neighbours.
 //
+// # Erasures
+//
+// Erase rewrites one object of a topic without compaction, for tiering/erasure. It needs no turn and no key index, and
+// runs on its caller's goroutine. X3, X4 and X10 hold for it too.
+//
 // # Invariants
 //
 //   - X1 Only records in live objects make others dead. A local record may still be

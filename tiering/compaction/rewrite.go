@@ -40,6 +40,10 @@ type rewrite struct {
 	span   request.SegmentSpan // id, offsets and key of the output object
 	filter recordFilter
 	forget *keyindex.KeyRemoval
+	// configuredClass gives the output remote.store.storage.class, which does not suit objects that are soon replaced.
+	configuredClass bool
+	// onUploaded, if set, is called whenever the upload advances.
+	onUploaded func()
 }
 
 func (t *workerTurn) rewrite(ctx context.Context, j rewriteJob) error {
@@ -271,8 +275,9 @@ func (r *rewrite) uploadAndSwap(ctx context.Context, output *segmentobject.Objec
 		return fmt.Errorf("announce the output: %w", err)
 	}
 	r.cfg.Hook(StepAnnounced)
-	var tracker upload.Tracker
-	err = upload.Put(uploadCtx, r.cfg.Store, r.span.Key, output, output.PutOptions(), allowed, &tracker)
+	tracker, options := upload.Tracker{OnProgress: r.onUploaded}, output.PutOptions()
+	options.ConfiguredClass = r.configuredClass
+	err = upload.Put(uploadCtx, r.cfg.Store, r.span.Key, output, options, allowed, &tracker)
 	if err != nil {
 		r.task.uploadTimeout.Failed(err)
 		err = fmt.Errorf("upload %q: %w", r.span.Key, err)

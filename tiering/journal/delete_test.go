@@ -53,6 +53,23 @@ func TestATrimmedPieceStaysForOneMorePass(t *testing.T) {
 	})
 }
 
+func TestAHurriedPassDeletesOnlyWhatIsNeedless(t *testing.T) {
+	bubble(t, interval, func(t *testing.T, w *world) {
+		uploaded, trimmed := w.addTopic("a"), w.addTopic("b")
+		uploaded.write(1, 10)
+		w.pass(interval)
+		trimmed.write(1, 10)
+		w.pass(interval)
+		uploaded.upload()
+		trimmed.change(func(s *partition.Status) { s.LogStartOffset, s.RemoteEndOffset = 1, 1 })
+		for _, pause := range []time.Duration{0, 0, passPause - 2*interval, 0} { // the third has a regular pass
+			w.service.HurryDeletion()
+			w.pass(pause)
+			require.Len(t, w.objects(), 1)
+		}
+	})
+}
+
 func TestNoObjectOutlivesTheRecoveryWindow(t *testing.T) {
 	bubble(t, interval, func(t *testing.T, w *world) {
 		w.set(config.RecoveryWindowKey, "10800000")

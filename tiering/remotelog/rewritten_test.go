@@ -303,10 +303,14 @@ func TestRetiredObjectsLeaveTheCaches(t *testing.T) {
 		}
 		held := read(1)
 		require.Equal(t, []int{0, 1, 3, 4}, cached())
+		require.False(t, w.log.CachesRetired(r.TP.Topic))
 		w.swap(r, old[:2], keepNone)
 		require.Equal(t, []int{1, 3, 4}, cached())
+		require.True(t, w.log.CachesRetired(r.TP.Topic))
+		require.False(t, w.log.CachesRetired(cluster.TopicID{}))
 		require.True(t, bytes.HasPrefix(local(r, old[1].Base+1), contents(t, held)))
 		require.Equal(t, []int{3, 4}, cached(), "after the read has let go")
+		require.False(t, w.log.CachesRetired(r.TP.Topic))
 
 		w.store.before = func(_ string, off, _ int64) error {
 			if off == 0 {
@@ -322,6 +326,7 @@ func TestRetiredObjectsLeaveTheCaches(t *testing.T) {
 		w.close()
 		w.swap(r, old[3:4], keepNone)
 		w.open(16 << 20)
+		require.True(t, w.log.CachesRetired(r.TP.Topic))
 		w.log.Start()
 		require.Equal(t, []int{4}, cached(), "a swap while the broker was stopped")
 		w.swap(r, old[4:], keepNone)

@@ -64,6 +64,9 @@ func (b *progressBody) ReadAt(p []byte, off int64) (int, error) {
 	b.mu.Lock()
 	if off > b.furthest {
 		b.furthest, b.at = off, time.Now()
+		if b.tracker.OnProgress != nil {
+			b.tracker.OnProgress()
+		}
 	}
 	b.mu.Unlock()
 	return b.Object.ReadAt(p, off)

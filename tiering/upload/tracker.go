@@ -15,6 +15,9 @@ var ErrStopped = errors.New("the upload was given up")
 // request may yet reach the store. But a store shows only whole objects (objstore O1), so none appears unless a driver
 // has read the last byte. The zero value is ready. It is safe for concurrent use.
 type Tracker struct {
+	// OnProgress, if set, is called whenever an attempt has read further than before.
+	OnProgress func()
+
 	mu        sync.Mutex
 	stopped   bool
 	endRead   bool
