@@ -78,7 +78,7 @@ func TestCommandsThatDiscardData(t *testing.T) {
 		"cluster drain", "cluster elect", "cluster forget", "cluster remove-voter", "group alter", "group delete",
 		"group delete-offsets",
 		"group reset-offsets", "topic alter", "topic delete", "topic trim", "txn abort", "user delete", "acl revoke",
-		"schema delete",
+		"schema delete", "topic erase",
 		"mirror alter", "mirror delete", "mirror failover", "mirror promote",
 	}, got)
 }

@@ -134,6 +134,7 @@ func TestCommandsOnASecuredCluster(t *testing.T) {
 			{app, "txn describe x", "the ACLs do not allow this"},
 			{app, "cluster status", "the ACLs do not allow this"},
 			{app, "tier status", "the ACLs do not allow this"},
+			{app, "topic erase orders --key k --execute", "needs Alter on the cluster"},
 			{billing, "tier status --admin " + s.Admin, "admin.principals"},
 			{"", "health --wait --admin " + s.Admin, "unknown authority"},
 			{"", "health --wait --admin " + strings.Replace(s.Admin, "https", "http", 1), "uses TLS"},
