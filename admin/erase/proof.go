@@ -154,10 +154,7 @@ func (p *prover) awaitArea(ctx context.Context, page erasure.Page) error {
 func (p *prover) list(ctx context.Context, page erasure.Page) (erasure.Listing, error) {
 	r := erasure.Request{Below: p.below, Page: page}
 	listing, err := ask[erasure.Listing](ctx, p.session, cluster.NoBroker, erasure.StorePath, r)
-	if err != nil {
-		err = fmt.Errorf("listing the store: %w", err)
-	}
-	return listing, err
+	return listing, storeError("listing the store", err)
 }
 
 // keyBefore returns a string that sorts just before a key, so that a page after it begins with that key.

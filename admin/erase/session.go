@@ -84,10 +84,18 @@ func (s *session) flush(ctx context.Context, topics ...string) (flush.Progress, 
 			return s.act(ctx, cluster.NoBroker, path, nil, into)
 		},
 	})
-	if err != nil {
-		err = fmt.Errorf("flushing to the store: %w", err)
+	return flushed, storeError("flushing to the store", err)
+}
+
+// storeError explains the failure of a request that needs the store. It returns nil for nil.
+func storeError(doing string, err error) error {
+	if explained, ok := errors.AsType[*client.ExplainedError](err); ok && explained.TimedOut {
+		err = errors.New("the broker gave no answer, and may be waiting for the store; see `strandline tier status`")
 	}
-	return flushed, err
+	if err != nil {
+		return fmt.Errorf("%s: %w", doing, err)
+	}
+	return nil
 }
 
 // look is the result of one attempt within a wait.
