@@ -41,6 +41,7 @@ func TestAnErasureLeavesNoCopyAndNamesWhatItWaitsFor(t *testing.T) {
 		}
 		return found
 	}
+	s.line(0, "cluster config set remote.recovery.window.ms=3h") // the journal needs one
 	s.line(0, "topic create orders --partitions 1")
 	write("orders", "a=1", key+"="+secret, "b=2", key+"="+secret)
 	keys := filepath.Join(t.TempDir(), "keys.txt")
@@ -54,7 +55,7 @@ func TestAnErasureLeavesNoCopyAndNamesWhatItWaitsFor(t *testing.T) {
 	write("orders", "c=3")
 	kit.Eventually(t, time.Minute, "the journal has the secret", func() bool { return len(filesWith(secret, store)) > 0 })
 
-	// A damaged segment's original and an object of another history stay until the operator deletes them.
+	// A damaged segment's original, the window and an object of another history each wait for the operator.
 	original := filepath.Join(s.Dir, "logs", "orders-0", "00000000000000000000.log.bad")
 	require.NoError(t, os.WriteFile(original, []byte(secret), 0o600))
 	awaitReason := func(reason string) {
@@ -65,6 +66,8 @@ func TestAnErasureLeavesNoCopyAndNamesWhatItWaitsFor(t *testing.T) {
 	awaitReason(original)
 	require.Equal(t, "1\n2\n3\n", s.does("", "consume", "orders", "--exit-at-end"))
 	require.NoError(t, os.Remove(original))
+	awaitReason("the recovery window keeps it")
+	s.line(0, "cluster config set remote.recovery.window.ms=0")
 	live := filesWith("orders", store)
 	live = slices.DeleteFunc(live, func(name string) bool { return filepath.Ext(name) != ".seg" })
 	unknown := filepath.Join(filepath.Dir(live[0]), "00000000000000000000-AAAAAAAAQACAAAAAAAAAAA.seg")
@@ -79,7 +82,6 @@ func TestAnErasureLeavesNoCopyAndNamesWhatItWaitsFor(t *testing.T) {
 	require.Contains(t, s.line(0, "cluster events"), `started an erasure: topic "orders", records "2"`)
 
 	// This trim leaves its record in the active segment, where no object has it and no search finds it.
-	s.line(0, "cluster config set remote.recovery.window.ms=0")
 	s.line(0, "topic create trimmed --partitions 1")
 	write("trimmed", key+"="+secret)
 	write("trimmed", "a=1")
