@@ -26,6 +26,7 @@
 //     that a mirror has skipped.
 //   - Level 9 adds compressed objects, beside plain ones and as rewrites.
 //   - Level 10 adds an archive with a gap, and objects with a bound on their oldest record.
+//   - Level 11 adds objects with a key index, plain and compressed.
 //
 // From level 5 on, a lone broker also attaches to the sample's bucket, and follows its cluster.
 //

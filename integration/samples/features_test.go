@@ -2,8 +2,10 @@ package samples
 
 import (
 	"context"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -56,6 +58,7 @@ var features = []feature{
 	{8, writeMirrorLoss, checkMirrorLoss, nil},
 	{9, writeCompressed, checkCompressed, nil},
 	{10, writeArchive, checkArchive, nil},
+	{11, writeKeyIndex, checkKeyIndex, nil},
 }
 
 // writeReplicas fills a local, a tiered and a compacted topic in two leader epochs, and adds groups.
@@ -517,4 +520,33 @@ func checkArchive(c *sampleCluster) {
 	described := c.run("topic", "describe", "archived")
 	require.Contains(c.t, described, "1 to 77 of partition 0")
 	require.Regexp(c.t, `retention.ms +3153600000000 `, described)
+}
+
+// writeKeyIndex leaves a partition with a plain and a compressed object that have a key index.
+func writeKeyIndex(c *sampleCluster) {
+	c.create("indexed", 1, "remote.key.index.enable=true", "local.retention.ms=1")
+	producer := c.Client(kgo.DefaultProduceTopic("indexed"), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	for _, compression := range []string{"none", "zstd"} {
+		c.run("topic", "alter", "indexed", "--config", "remote.compression.type="+compression)
+		value := make([]byte, 2000)
+		_, _ = rand.NewChaCha8([32]byte{}).Read(value)
+		record := kgo.KeyStringRecord(compression, hex.EncodeToString(value))
+		require.NoError(c.t, producer.ProduceSync(c.t.Context(), record).FirstErr())
+		c.run("tier", "flush", "indexed")
+	}
+	c.awaitOnlyInTier("indexed", 2)
+}
+
+// checkKeyIndex requires that a search finds a key, and reads no object for a key that none has.
+func checkKeyIndex(c *sampleCluster) {
+	search := func(key string) string {
+		return c.run("consume", "indexed", "--search", key, "--in", "exact", "--exit-at-end", "--format", "%o")
+	}
+	require.Equal(c.t, "0", search("none"))
+	require.Equal(c.t, "1", search("zstd"))
+	const readBytesMetric = "strandline_remote_read_bytes_total"
+	leader := c.Node(c.Leader("indexed", 0))
+	before := leader.Metric(readBytesMetric)
+	require.Empty(c.t, search("absent"))
+	require.Equal(c.t, before, leader.Metric(readBytesMetric))
 }
