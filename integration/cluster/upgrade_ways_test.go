@@ -2,11 +2,14 @@ package cluster
 
 import (
 	"fmt"
+	"math/rand/v2"
+	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/integration/kit"
 )
@@ -133,6 +136,52 @@ func TestRollingUpgradeUnderAnOldController(t *testing.T) {
 			require.EqualValues(t, 1, c.Controller())
 		}
 	}
+}
+
+// Node 1 has the key in its file. Node 2 runs the previous release until the last step.
+func TestThePreviousReleaseHoldsTheKeyIndexBack(t *testing.T) {
+	previous, ok := kit.EarlierBuild(t, kit.PreviousRelease)
+	if !ok {
+		t.Skip("this checkout lacks the previous release")
+	}
+	t.Parallel()
+	bucket := t.TempDir()
+	c := kit.NewCluster(t, 1, map[string]string{"remote.store.url": "file://" + bucket})
+	c.Node(1).Set("log.remote.key.index.enable", "true")
+	c.Add(nil).Build = previous
+	c.Start()
+	uploadsIndexes := func(topic string) bool {
+		before := kit.Files(t, bucket, ".seg")
+		onNode1 := kmsg.CreateTopicsRequestTopic{Topic: topic, NumPartitions: -1, ReplicationFactor: -1}
+		onNode1.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{1}}}
+		create := kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{onNode1}, TimeoutMillis: 60_000}
+		created, err := create.RequestWith(t.Context(), c.Client())
+		require.NoError(t, err)
+		require.Zero(t, created.Topics[0].ErrorCode)
+		noise := make([]byte, 2000)
+		_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
+		c.Write(topic, 0, string(noise))
+		_, stderr, code := c.Node(1).CLI("", "tier", "flush", topic)
+		require.Zero(t, code, stderr)
+		for name := range kit.Files(t, bucket, ".seg") {
+			if _, old := before[name]; !old {
+				return kit.HasKeyIndex(t, filepath.Join(bucket, name))
+			}
+		}
+		t.Fatal("nothing was uploaded")
+		return false
+	}
+	require.False(t, uploadsIndexes("early"))
+	require.Contains(t, c.Node(1).Log(), "without a key index")
+	_, stderr, code := c.Node(1).CLI("", "topic", "alter", "early", "--config", "remote.key.index.enable=true")
+	require.Equal(t, 1, code)
+	require.Contains(t, stderr, "needs format level 11, which these nodes lack: 2. Upgrade them to 0.18")
+	require.Equal(t, raisedLevel, c.Node(1).Feature(levelFeature))
+
+	c.Node(2).Build = ""
+	c.Node(2).Restart(false)
+	require.True(t, uploadsIndexes("late"))
+	require.Equal(t, 11, c.Node(1).Feature(levelFeature))
 }
 
 func TestALoneBrokerUpgradesAndGoesBack(t *testing.T) {

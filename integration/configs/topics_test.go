@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -76,6 +77,7 @@ var topicRows = map[string]func(w way){
 	"remote.copy.lag.bytes":           copyLag("100", "remote.copy.lag.ms=-1", "1000000"),
 	"remote.copy.lag.ms":              copyLag("0", "remote.copy.lag.bytes=-1", "3600000"),
 	"remote.copy.max.lag.ms":          copyMaxLag,
+	"remote.key.index.enable":         remoteKeyIndex,
 	"remote.log.copy.disable":         copyLag("false", "local.retention.ms=-2", "true"),
 	"remote.log.delete.on.disable":    deleteOnDisable,
 	"remote.storage.enable":           remoteStorage,
@@ -418,6 +420,16 @@ func remoteCompression(w way) {
 	topic = w.create(1, "remote.storage.enable=true", "internal.segment.bytes=12000")
 	w.set(topic, "zstd")
 	require.Less(w.t, firstObjectBytes(topic), int64(1000))
+}
+
+func remoteKeyIndex(w way) {
+	for _, indexed := range []bool{false, true} {
+		topic := w.create(1, "remote.storage.enable=true", "internal.segment.bytes=12000")
+		w.set(topic, strconv.FormatBool(indexed))
+		w.write(topic, 2, 10000, time.Now())
+		w.eventually("the segment goes to the tier", func() bool { return w.uploaded(topic) > 0 })
+		require.Equal(w.t, indexed, kit.HasKeyIndex(w.t, filepath.Join(w.Dir, "tier", w.objects(topic)[0])))
+	}
 }
 
 func remoteStorage(w way) {
