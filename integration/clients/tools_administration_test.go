@@ -34,7 +34,7 @@ func TestKafkaFeaturesAndQuorum(t *testing.T) {
 	require.Contains(t, tool(t, s, "", "FeatureCommand", "upgrade", "--feature", "metadata.version=27"), "upgraded to 27")
 	features := tool(t, s, "", "FeatureCommand", "describe")
 	require.Regexp(t,
-		`Feature: strandline\.version\s+SupportedMinVersion: 1\s+SupportedMaxVersion: 10\s+FinalizedVersionLevel: 10`,
+		`Feature: strandline\.version\s+SupportedMinVersion: 1\s+SupportedMaxVersion: 11\s+FinalizedVersionLevel: 10`,
 		features)
 	require.Regexp(t, `Feature: metadata\.version\s.*FinalizedVersionLevel: 4\.1-IV1`, features)
 	out, errOut, code := kit.KafkaTool(t, "", "org.apache.kafka.tools.FeatureCommand", "--bootstrap-server", s.Addr,
