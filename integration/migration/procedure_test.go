@@ -62,6 +62,10 @@ func startProcedure(t *testing.T) *procedure {
 	p.secured = map[*side]string{p.kafka: secured}
 
 	settings["remote.store.url"] = "file://" + t.TempDir()
+	// An erasure's proof waits for these.
+	settings["remote.log.manager.task.interval.ms"] = "1000"
+	settings["remote.object.delete.delay.ms"] = "500"
+	settings["log.segment.delete.delay.ms"] = "500"
 	c := kit.NewCluster(t, 3, settings)
 	for i, node := range c.Nodes {
 		site := c.Site(int32(i + 1))

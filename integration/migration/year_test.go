@@ -68,8 +68,12 @@ func TestKeepingAYear(t *testing.T) {
 	archive.command("", "tier", "flush")
 	require.Equal(t, "march\nlate\n", follow("4. Find a month"))
 
-	follow("5. Erase")
-	require.Equal(t, "april\nlate\ntoday\n", values("orders"))
+	require.NoError(t, os.WriteFile(filepath.Join(p.dir, "keys.txt"), []byte("user-8\n"), 0o600))
+	require.Contains(t, follow("5. Erase"), "proof: at ")
+	kafka.command(line(time.Now(), "user-9", "afterwards"), "produce", "orders", "--input", "json")
+	const left = "february\nmarch\napril\nlate\ntoday\nafterwards\n"
+	kit.Eventually(t, waitTimeout, "the archive copies on", func() bool { return values("orders") == left })
+	require.Equal(t, "march\nlate\n", follow("4. Find a month"), "the erased offset is no gap")
 	require.ErrorIs(
 		t,
 		archive.client().ProduceSync(t.Context(), kgo.StringRecord("early")).FirstErr(),
@@ -78,6 +82,6 @@ func TestKeepingAYear(t *testing.T) {
 
 	follow("6. Promote it")
 	archive.command("promoted\n", "produce", "orders", "--partition", "0")
-	require.Equal(t, "april\nlate\ntoday\npromoted\n", values("orders"))
+	require.Equal(t, left+"promoted\n", values("orders"))
 	require.Equal(t, "31536000000", archive.config("orders", "retention.ms"))
 }
