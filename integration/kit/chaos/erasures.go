@@ -91,7 +91,7 @@ func RunErasures(plan Plan, cluster ErasableCluster, recorder *history.Recorder)
 	old.recoverLost(cluster, stored, func(r *run) {
 		for i, p := range r.partitions {
 			p.eraser = old.partitions[i].eraser
-			p.eraser.checkBytes(&worker{run: r, p: p})
+			p.eraser.checkBytes(&worker{client: r.admin, run: r, p: p})
 		}
 		if plan.Journal { // the recovery has opened the window
 			return
