@@ -105,7 +105,7 @@ func RunErasures(plan Plan, cluster ErasableCluster, recorder *history.Recorder)
 type doomedRecord struct {
 	history.Record
 	timestamp int64
-	// bytes are its value and its header, as they lie in a batch. No other record has them.
+	// bytes are its value and its header, as they lie in a batch.
 	bytes []byte
 }
 
@@ -166,7 +166,8 @@ func (e *eraser) choose(w *worker) error {
 		return slices.ContainsFunc(e.pending, func(other doomedRecord) bool { return other.Offset == r.Offset })
 	})
 	// A search that finds nothing beforehand would prove nothing afterwards.
-	if len(e.pending)+len(e.proven) == 0 && len(chosen) > 0 && !w.p.trimmed {
+	isFirst := len(e.pending)+len(e.proven) == 0
+	if isFirst && len(chosen) > 0 && chosen[0].Producer != sequenceReuserName && !w.p.trimmed {
 		if holders, err := holdersOf(w, chosen); len(holders) == 0 {
 			w.record(history.Event{Kind: history.Stuck, Text: fmt.Sprint("no file has a record that was read: ", err)})
 		}
@@ -225,7 +226,9 @@ func (n noteWriter) Write(line []byte) (int, error) {
 func holdersOf(w *worker, records []doomedRecord) ([]string, error) {
 	var wanted [][]byte
 	for _, r := range records {
-		wanted = append(wanted, r.bytes)
+		if r.Producer != sequenceReuserName { // its retry may have put the same bytes into another topic
+			wanted = append(wanted, r.bytes)
+		}
 	}
 	return w.run.cluster.(ErasableCluster).Holders(wanted)
 }

@@ -12,6 +12,9 @@ import (
 	"strandline/integration/kit/history"
 )
 
+// sequenceReuserName is the producer in the ids of a sequenceReuser's records.
+const sequenceReuserName = 11
+
 var errAnswerLost = errors.New("the producer has lost an answer")
 
 // sequenceReuser is a series of idempotent producers that act as kafkajs does. After any error, each takes the batch's
@@ -34,7 +37,8 @@ func (r *run) startSequenceReuser(ctx context.Context) {
 		return p.keyed() || p.trimmed || r.plan.mayLose(p.topic) || p.name == history.DeadLetterTopic
 	})
 	if len(all) > 0 {
-		r.spawn(ctx, all[0], r.plan.Pace, (&sequenceReuser{all: all, id: -1, next: history.ID{Producer: 11}}).round)
+		s := &sequenceReuser{all: all, id: -1, next: history.ID{Producer: sequenceReuserName}}
+		r.spawn(ctx, all[0], r.plan.Pace, s.round)
 	}
 }
 
