@@ -198,6 +198,14 @@ func (a *avroSchema) decode(payload []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	if text, ok := printAvro(m.newOutputBuffer(), a.root, payload); ok {
+		return text, nil
+	}
+	return a.decodeWithLibrary(m, payload)
+}
+
+// decodeWithLibrary converts any payload that m has checked, or says what is wrong with it.
+func (a *avroSchema) decodeWithLibrary(m *avroSizeChecker, payload []byte) ([]byte, error) {
 	plain, err := a.plain()
 	if err != nil {
 		return nil, err
