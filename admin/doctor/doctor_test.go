@@ -279,7 +279,7 @@ func TestEachRiskHasItsFinding(t *testing.T) {
 		seen += summary(r)
 	}
 	seen += string(codeNodeDown)  // it leaves facts unchecked, and so has its own test
-	seen += string(codeNoJournal) // other findings come with one zone, so it has its own test too
+	seen += string(codeNoJournal) // it has its own test too
 	for _, kind := range clusterKinds {
 		assert.Contains(t, seen, kind.Code)
 	}

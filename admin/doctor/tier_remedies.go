@@ -17,7 +17,7 @@ const (
 	retriedRemedy    = "Mend what the error names, and the brokers try again by themselves. " + checkStoreRemedy
 	deletionRemedy   = "Mend what the error names, and the brokers try again by themselves. " +
 		"If the store refuses the deletion, allow it, and look for an object lock or a retention policy."
-	journalCostNote   = " With remote.journal.interval.ms, every record passes through a short-lived object."
+	journalCostNote   = " With the journal, every record also passes through a short-lived object under journal/."
 	failedReadRemedy  = "Mend what the error names. `strandline tier verify` then shows whether the objects are intact."
 	unreachableRemedy = "Check that the store runs, and that the brokers reach it through DNS, firewalls and proxies. " +
 		"They try again by themselves, and their disks fill meanwhile."

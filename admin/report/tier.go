@@ -37,7 +37,7 @@ type Tier struct {
 	Cache      Cache           `json:"cache"`
 	Partitions []TierPartition `json:"partitions"`
 	Backup     *Backup         `json:"backup,omitempty"`
-	// Journal is set if remote.journal.interval.ms is, or the journal still has objects.
+	// Journal is set if remote.journal.interval.ms or its default asks for one, or the journal still has objects.
 	Journal  *Journal `json:"journal,omitempty"`
 	Deleting []string `json:"deleting"` // ids of deleted topics that still have objects
 	// Undoable lists the deleted topics that can still return, the last deleted first.

@@ -94,6 +94,14 @@ func (c *windowCluster) awaitErasure(topic string, kept int, deleteRecords func(
 	})
 }
 
+// awaitJournal waits until the default journal is open.
+func (c *windowCluster) awaitJournal() {
+	kit.Eventually(c.t, kit.ClusterTimeout, "the journal is written", func() bool {
+		status := c.run("tier status")
+		return strings.Contains(status, "journal: written every 10 s") && !strings.Contains(status, "journal is behind")
+	})
+}
+
 func (c *windowCluster) requireRestorable(topics ...string) {
 	var store []string
 	for key, value := range c.store.Properties("prod") {
@@ -111,7 +119,8 @@ func (c *windowCluster) requireRestorable(topics ...string) {
 	}
 }
 
-// A mistake opens the window, whichever of the two releases has the controller or the broker.
+// A mistake opens the window, whichever of the two releases has the controller or the broker. The default journal
+// keeps neither from going back.
 func TestMistakesDuringAnUpgradeCanBeUndone(t *testing.T) {
 	previous, ok := kit.EarlierBuild(t, kit.PreviousRelease)
 	if !ok {
@@ -136,11 +145,14 @@ func TestMistakesDuringAnUpgradeCanBeUndone(t *testing.T) {
 
 	c.restartAs(1, previous)
 	makeMistakes("old-controller")
+	c.awaitJournal()
 	c.restartAs(1, "")
 	c.restartAs(2, previous)
 	makeMistakes("old-broker")
+	require.NotContains(t, c.run("tier status"), "journal: written", "the way back ends the default journal")
 	c.restartAs(2, "")
 	makeMistakes("upgraded")
+	c.awaitJournal()
 
 	// The windows of later topics are closed, and neither retention nor Kafka Streams opens them.
 	c.awaitErasure("expiring", len(mistakes), func(string) {}, "retention.ms=2000")

@@ -15,16 +15,14 @@ func hasJournal(m *kit.MinIO) bool {
 	return slices.ContainsFunc(m.Keys(""), func(key string) bool { return strings.Contains(key, "journal/") })
 }
 
-func TestTheJournalFollowsItsKeyAndIsReported(t *testing.T) {
+func TestTheJournalIsOnByDefaultAndFollowsItsKey(t *testing.T) {
 	t.Parallel()
 	m := kit.StartMinIO(t, "tier")
 	s := startSite(t, 1, m.Properties("t"))
 	s.CreateTopic("orders", 2, 1)
 	s.CreateTopic("slow", 1, 1, "remote.copy.max.lag.ms=7200000")
 	s.fill("orders", 2, 3, "a")
-	require.NotContains(t, s.run("tier", "status"), "journal")
-	advice, _, _ := s.try("doctor")
-	require.Contains(t, advice, "no-journal")
+	require.Contains(t, s.run("tier", "status"), "journal: written every 10 s")
 
 	s.run("cluster", "config", "set", "remote.journal.interval.ms=200")
 	kit.Eventually(t, kit.ClusterTimeout, "the journal has every record", func() bool {
@@ -35,7 +33,7 @@ func TestTheJournalFollowsItsKeyAndIsReported(t *testing.T) {
 	require.Contains(t, status, "not in the journal: slow: remote.copy.max.lag.ms is above an hour")
 	require.Positive(t, s.tier("orders").Cost.Items[0].PerMonth, "the bill has its storage")
 	require.EqualValues(t, 1, s.Node(1).Metric("strandline_remote_journal_uncovered_topics"))
-	advice, _, _ = s.try("doctor")
+	advice, _, _ := s.try("doctor")
 	require.NotContains(t, advice, "no-journal")
 
 	s.run("cluster", "config", "set", "remote.journal.interval.ms=0")
@@ -43,6 +41,7 @@ func TestTheJournalFollowsItsKeyAndIsReported(t *testing.T) {
 	require.True(t, hasJournal(m), "no segment has its records yet")
 
 	s.run("cluster", "config", "set", "remote.recovery.window.ms=0", "--yes")
+	s.run("cluster", "config", "unset", "remote.journal.interval.ms")
 	s.run("topic", "delete", "orders", "--wait")
 	require.False(t, hasJournal(m))
 	require.NotContains(t, s.run("tier", "status"), "journal")

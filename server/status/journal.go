@@ -51,7 +51,7 @@ func (r *Reporter) addJournal(t *report.Tier, q Query, answers map[cluster.Broke
 	}
 	if len(without) > 0 && j.Unused == "" {
 		j.Behind = true
-		text := fmt.Sprintf("the journal lacks the partitions led by %s, where %s is not set",
+		text := fmt.Sprintf("the journal lacks the partitions led by %s, where %s is 0 or not set",
 			output.NodesText(without), config.JournalKey)
 		warn(&t.Store, asStoreWarnings(findingsOf(report.CodeJournalBehind, text)...)...)
 	}

@@ -158,7 +158,7 @@ func TestAJournalCatchesUpOnAFastLinkBesideSegments(t *testing.T) {
 }
 
 func TestAJournalThatYieldsSaysSoAndReturns(t *testing.T) {
-	for segmentsEnd, within := range map[bool]time.Duration{true: interval * 3 / 2, false: firstYieldMax + interval} {
+	for segmentsEnd, within := range map[bool]time.Duration{true: interval * 3 / 2, false: yieldMax + interval} {
 		bubble(t, interval, func(t *testing.T, w *world) {
 			l := w.addTopic("t")
 			w.pass(interval)

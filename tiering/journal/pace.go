@@ -22,10 +22,12 @@ const (
 	slowMin = 2 * time.Second
 	// yieldPoll is how often the journal asks whether segments are being uploaded, where that matters.
 	yieldPoll = 100 * time.Millisecond
-	// These say when the journal tries the link again although the segments still keep it busy. A busy broker's paced
-	// uploads do that on a fast link too.
-	firstYieldMax = time.Minute
-	laterYieldMax = 5 * time.Minute
+	// yieldMax is when the journal tries the link again although the segments still keep it busy. busyYieldMax is that time
+	// for the first try of a broker whose paced uploads would keep a fast link busy too.
+	yieldMax     = 5 * time.Minute
+	busyYieldMax = time.Minute
+	// busyWriteRate is the rate of writes from which uploads at their lowest pace take half of the time.
+	busyWriteRate = 8e6
 	// writeRateMemory is about how long a burst of writes counts as their rate.
 	writeRateMemory = 5 * time.Minute
 )
@@ -72,14 +74,14 @@ func (y yielding) pauses(now time.Time, interval time.Duration) bool {
 }
 
 // afterCancel returns the state after a PUT has made way for a segment.
-func (y yielding) afterCancel(now time.Time) yielding {
+func (y yielding) afterCancel(now time.Time, writeRate float64) yielding {
 	switch {
 	case y.lasts(now):
 		return yielding{until: y.until}
-	case y.until.IsZero():
-		return yielding{until: now.Add(firstYieldMax)}
+	case y.until.IsZero() && writeRate >= busyWriteRate:
+		return yielding{until: now.Add(busyYieldMax)}
 	}
-	return yielding{until: now.Add(laterYieldMax)}
+	return yielding{until: now.Add(yieldMax)}
 }
 
 // afterPoll returns the state after one yieldPoll between two rounds.

@@ -96,3 +96,12 @@ func TestUploadedSegmentsShortenTheLag(t *testing.T) {
 	g.look(l)
 	assert.Equal(t, time.Unix(40, 0), g.completeUpTo())
 }
+
+func TestOnlyABusyBrokerTriesTheLinkAgainSoonAndOnlyOnce(t *testing.T) {
+	now := time.Unix(0, 0)
+	assert.Equal(t, now.Add(yieldMax), yielding{}.afterCancel(now, busyWriteRate-1).until)
+	first := yielding{}.afterCancel(now, busyWriteRate)
+	assert.Equal(t, now.Add(busyYieldMax), first.until)
+	assert.Equal(t, first, first.afterCancel(now.Add(time.Second), busyWriteRate), "a PUT on an idle link is no try")
+	assert.Equal(t, first.until.Add(yieldMax), first.afterCancel(first.until, busyWriteRate).until)
+}

@@ -11,9 +11,6 @@ module "strandline" {
   instance_type = "t4g.small"
   volume        = { size_gib = 20 }
 
-  # Until its upload, a record is on one disk only. The journal shortens that time from an hour to ten seconds.
-  settings = { "remote.journal.interval.ms" = "10000" }
-
   binary              = { url = var.binary_url, sha256 = var.binary_sha256 }
   ssh_endpoint        = var.ssh_endpoint
   deletion_protection = var.deletion_protection
