@@ -85,6 +85,7 @@ func (s uploadSide) takeTurn(b *testing.B) {
 	store := kit.StartMinIOWithTLS(b, "uploads")
 	r := &rig{t: b, srv: kit.New(b, b.TempDir(), store.Properties("tier"))}
 	r.srv.Build = s.build
+	r.srv.Set("remote.journal.interval.ms", "0") // BenchmarkJournal measures that
 	r.srv.Env("AWS_CA_BUNDLE="+store.CA.File, "GOMAXPROCS="+s.processors)
 	r.srv.MustStart()
 	r.create("steady", s.partitions, map[string]string{

@@ -55,7 +55,6 @@ func startCatchUp(t *testing.T, brokers, at int, inOutage func(*catchUp)) *catch
 	c := &catchUp{store: server.Properties(), unstick: func() { proxy.Set(nil) }}
 	t.Cleanup(endOutage)
 	c.store["remote.store.endpoint"] = "http://" + proxy.Addr
-	c.store["remote.journal.interval.ms"] = "0" // it would have the records that the segments lack
 	c.site = startSite(t, brokers, c.store)
 	c.createWhole("t")
 	c.writeFive(0)

@@ -85,13 +85,15 @@ func newStore() *Store {
 	return &Store{reading: map[string]int{}, uploads: map[string]map[int]object{}}
 }
 
-// Properties configures a broker to use the store.
+// Properties configures a broker to use the store. It turns the journal off, so that the store's counts and delays are
+// those of segments.
 func (s *Store) Properties() map[string]string {
 	return map[string]string{
 		"remote.store.url":               "s3://" + Bucket + "/tier",
 		"remote.store.endpoint":          s.URL,
 		"remote.store.access.key.id":     "distant",
 		"remote.store.secret.access.key": "distant",
+		"remote.journal.interval.ms":     "0",
 	}
 }
 
