@@ -25,13 +25,12 @@ func (c *Check) ask(ctx context.Context) (rules.Finding, error) {
 	if err := c.readClaimOnce(ctx); err != nil {
 		return rules.Finding{}, err
 	}
-	img := c.cfg.Metadata.Image()
 	e := rules.Evidence{
-		Claim:            c.state.get().Claim,
-		RecordRemoved:    c.recordRemoved,
-		AloneWithJournal: !img.Clustered() && img.JournalState() == request.JournalOpen,
-		Local:            c.cfg.History.HistoryPoint(),
-		Answers:          map[rules.Question]bool{},
+		Claim:         c.state.get().Claim,
+		RecordRemoved: c.recordRemoved,
+		WritesJournal: c.cfg.Metadata.Image().JournalState() == request.JournalOpen,
+		Local:         c.cfg.History.HistoryPoint(),
+		Answers:       map[rules.Question]bool{},
 	}
 	for {
 		var err error

@@ -52,8 +52,8 @@ type Evidence struct {
 	Claim Claim
 	// RecordRemoved is set if an operator has removed remote-claim.json.
 	RecordRemoved bool
-	// AloneWithJournal is set for a lone broker that writes a journal.
-	AloneWithJournal bool
+	// WritesJournal is set if the cluster writes a journal.
+	WritesJournal bool
 	// Local is how far this node's metadata has got, and Snapshot how far that in the store's snapshot had.
 	Local, Snapshot image.HistoryPoint
 	Answers         map[Question]bool
@@ -79,18 +79,23 @@ func Judge(e Evidence) (Finding, Question) {
 		}
 	}
 	// The journal takes records without any change of the metadata. So only the operator can tell that the store has
-	// records from after a backup of the running broker.
-	if e.AloneWithJournal && e.RecordRemoved && e.Claim.Exists && !e.Claim.Released {
+	// records from after a backup of the running brokers.
+	if e.WritesJournal && e.RecordRemoved && e.Claim.Exists && !e.claimIsExact() {
 		return Finding{e.Local.Restores + 1, CauseClaimRecordRemoved}, NoQuestion
 	}
 	return Finding{}, NoQuestion
 }
 
+// claimIsExact reports whether nothing can have been lost after the claim's last renewal. That holds if the broker
+// released the claim, or if one controller has been active ever since.
+func (e Evidence) claimIsExact() bool {
+	sameController := e.Local.EpochSum != 0 && e.Local.EpochSum == e.Claim.Metadata.EpochSum
+	return e.Claim.Released || sameController
+}
+
 // questions returns what must be ruled out before the disks count as current.
 func (e Evidence) questions() []Question {
-	// A released claim is exact. So is the history of a controller that has been active since the claim's last renewal.
-	sameController := e.Local.EpochSum != 0 && e.Local.EpochSum == e.Claim.Metadata.EpochSum
-	if e.Claim.Released || sameController {
+	if e.claimIsExact() {
 		return []Question{ClaimIsAhead}
 	}
 	// The claim lacks what happened after its last renewal.

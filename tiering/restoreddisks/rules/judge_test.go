@@ -17,8 +17,9 @@ func TestJudge(t *testing.T) {
 	noClaim := func(e *Evidence) { e.Claim = Claim{OwnStore: true} }
 	foreign := func(e *Evidence) { e.Claim = Claim{} }
 	restores := func(n uint32) func(*Evidence) { return func(e *Evidence) { e.Claim.Metadata.Restores = n } }
-	journal := func(e *Evidence) { e.AloneWithJournal = true }
-	stoppedWithJournal := func(e *Evidence) { e.AloneWithJournal, e.Claim.Released = true, true }
+	journal := func(e *Evidence) { e.WritesJournal = true }
+	stoppedWithJournal := func(e *Evidence) { e.WritesJournal, e.Claim.Released = true, true }
+	rejoinedWithJournal := func(e *Evidence) { e.WritesJournal, e.Local.EpochSum = true, 7 }
 	const byClaim = "this broker's claim names a change at metadata index 50 that the cluster lacks"
 	bySnapshot := Finding{6, "the store's snapshot names a change at metadata index 60 that the cluster lacks"}
 	byUpload := Finding{3, "the store has an upload that the metadata lacks"}
@@ -46,6 +47,7 @@ func TestJudge(t *testing.T) {
 		"a crash with a journal":         {journal, false, NoQuestion, 3, Finding{}},
 		"no record, a journal":           {journal, true, NoQuestion, 3, Finding{3, CauseClaimRecordRemoved}},
 		"no record, a journal, a stop":   {stoppedWithJournal, true, NoQuestion, 1, Finding{}},
+		"no record, a running cluster":   {rejoinedWithJournal, true, NoQuestion, 1, Finding{}},
 		"no record, no claim":            {noClaim, true, NoQuestion, 3, Finding{}},
 	} {
 		claimed := image.HistoryPoint{Index: 50, EpochSum: 7, Restores: 2}
