@@ -73,11 +73,17 @@ func TestTheKeyIndexThroughATopicsLife(t *testing.T) {
 	s.writeOrders("orders", 12_000, 14_000, orderKey)
 	s.flush("orders")
 
-	t.Log("a damaged index is found, and its repair has an index")
+	t.Log("a damaged index is only a warning, and the repair of damaged records has an index")
 	damaged := filesIn(t, dir, ".seg")[0]
 	rewriteFile(t, damaged, func(data []byte) []byte {
 		footer := data[len(data)-int(binary.BigEndian.Uint32(data[len(data)-16:])):]
 		data[binary.BigEndian.Uint64(footer[108:])+30] ^= 1 // the index begins at SegmentBytes
+		return data
+	})
+	require.Contains(t, s.run("tier", "verify", "orders"), "its key index is damaged")
+	s.flush("orders")
+	rewriteFile(t, damaged, func(data []byte) []byte {
+		data[100] ^= 1
 		return data
 	})
 	_, _, code := s.try("tier", "verify", "orders")

@@ -11,6 +11,10 @@ var ErrCorrupt = errors.New("corrupt segment object")
 // ErrVersion means that an object uses a newer format than this program can read.
 var ErrVersion = errors.New("segment object of a newer format")
 
+// ErrKeyIndexDamaged means that an object is intact except for pages of its key index, which a lookup does without (S9).
+// It does not match ErrCorrupt.
+var ErrKeyIndexDamaged = errors.New("its key index is damaged")
+
 // ErrInvalidSource is returned by Build if the Source has missing or inconsistent fields.
 var ErrInvalidSource = errors.New("not a valid source of a segment object")
 

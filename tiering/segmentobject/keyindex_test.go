@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -173,7 +174,7 @@ func TestALookupNamesEveryRecordThatAFullReadFinds(t *testing.T) {
 			}
 		}
 		if size > 0 {
-			require.ErrorIs(t, o.verify(t), segmentobject.ErrCorrupt, "seed %d", seed)
+			require.ErrorIs(t, o.verify(t), segmentobject.ErrKeyIndexDamaged, "seed %d", seed)
 		}
 	}
 	require.Greater(t, indexed, 15)
@@ -343,5 +344,21 @@ func BenchmarkKeyIndex(b *testing.B) {
 				b.ReportMetric(100*float64(sum.KeyIndexBytes())/float64(sum.ObjectBytes), "%index")
 			})
 		}
+	}
+}
+
+func TestVerifyTellsADamagedKeyIndexFromDamagedRecords(t *testing.T) {
+	o := storeOf(t, build(t, sample{}.withOrders(2000, 300).indexed()))
+	start := o.sum.IndexPosition - o.sum.KeyIndexBytes()
+	for at, want := range map[int64]error{
+		start - 1:               segmentobject.ErrCorrupt,
+		start:                   segmentobject.ErrKeyIndexDamaged,
+		o.sum.IndexPosition - 1: segmentobject.ErrKeyIndexDamaged,
+	} {
+		o.data[at] ^= 1
+		err := o.verify(t)
+		require.ErrorIs(t, err, want, at)
+		require.Equal(t, at < start, errors.Is(err, segmentobject.ErrCorrupt), at)
+		o.data[at] ^= 1
 	}
 }

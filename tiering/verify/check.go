@@ -17,6 +17,9 @@ import (
 // metadataObjectBytesMax limits the size of a manifest or backup object that is read. Valid objects are smaller.
 const metadataObjectBytesMax = 256 << 20
 
+// keyIndexWarningsMax is how many objects with a damaged key index a report names.
+const keyIndexWarningsMax = 20
+
 // unmarkRemedy is the remedy for MarksDeletion.
 const unmarkRemedy = "run `strandline tier recover --execute`, which removes the mark"
 
@@ -62,6 +65,16 @@ func (ve *verification) checkSegment(
 	ctx context.Context, store objstore.Store, tp cluster.TopicPartition, s catalog.Segment,
 ) ([]Finding, error) {
 	failure := readSegment(ctx, store, s)
+	if errors.Is(failure, segmentobject.ErrKeyIndexDamaged) {
+		// As a bad object it would count as lost records, and hold up flushes and erasures.
+		ve.update(func(p *Progress) {
+			if len(p.Warnings) < keyIndexWarningsMax {
+				p.Warnings = append(p.Warnings, fmt.Sprintf(
+					"%q has all its records, but %v, so some searches for a key read it whole", s.Key, failure))
+			}
+		})
+		return nil, nil
+	}
 	if failure == nil {
 		return nil, nil
 	}
@@ -95,13 +108,10 @@ func readSegment(ctx context.Context, store objstore.Store, s catalog.Segment) e
 		return fmt.Errorf("%w: the store has %d bytes, the catalog %d", errWrongSize, info.Bytes, s.Object.ObjectBytes)
 	}
 	x, err := segmentobject.Verify(ctx, store, s.Key, info.Bytes)
-	if err != nil {
-		return err
-	}
-	if x.Footer().Segment != s.ID || x.Summary().CRC32C != s.Object.CRC32C {
+	if x != nil && (x.Footer().Segment != s.ID || x.Summary().CRC32C != s.Object.CRC32C) {
 		return errOtherObject
 	}
-	return nil
+	return err
 }
 
 // checkMetadataObject verifies a manifest, a run (an object with part of a manifest's entries) or a backup object. A

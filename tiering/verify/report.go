@@ -52,7 +52,7 @@ type Report struct {
 	UnknownObjects int64     `json:"unknownObjects"`
 	// Unchecked describes each loss that the run could not have noticed, and why.
 	Unchecked []string `json:"unchecked,omitempty"`
-	// Warnings names the lifecycle rules that will delete objects.
+	// Warnings names the lifecycle rules that will delete objects, and the first objects with a damaged key index.
 	Warnings []string `json:"warnings,omitempty"`
 	// NewerThanMs is the run's bound by age, if it has one. Skipped counts the older segment objects.
 	NewerThanMs int64 `json:"newerThanMs,omitempty"`

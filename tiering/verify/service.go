@@ -191,7 +191,7 @@ func (s *Service) findOrStartVerification(req Request) (*verification, error) {
 		s.mu.Unlock()
 		r.update(func(p *Progress) {
 			p.Ended = true
-			p.Warnings = finding.Texts(objstore.ExpirationWarnings(s.cfg.Store))
+			p.Warnings = append(p.Warnings, finding.Texts(objstore.ExpirationWarnings(s.cfg.Store))...)
 			if err != nil {
 				p.Error = err.Error()
 			}
