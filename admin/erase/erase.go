@@ -42,7 +42,7 @@ type Proof struct {
 }
 
 // Unseen names the copies that a Proof does not cover.
-const Unseen = "the proof cannot see the bucket's old versions and second copy, backups of disks, removed brokers, stray files outside the topic's folders, a mirror's source, other mirrors, branches, tables and dead letters"
+const Unseen = "the proof cannot see the bucket's old versions and second copy, backups of disks, removed brokers, stray files outside the topic's folders, deleted topics that the recovery window keeps, a mirror's source, other mirrors, attached clusters, branches, tables and dead letters"
 
 // Cost is what an erasure would rewrite, at most.
 type Cost struct {
@@ -76,6 +76,7 @@ func Preview(ctx context.Context, c *client.Flags, r Request) (Cost, error) {
 	}
 	cost := costOf(plan, s.records)
 	cost.Warning = warning
+	s.warnOfNamesake()
 	return cost, nil
 }
 
@@ -90,16 +91,19 @@ func Run(ctx context.Context, c *client.Flags, r Request) (Proof, error) {
 		return Proof{}, fmt.Errorf("%w; this run has erased nothing", err)
 	}
 	if err := s.rewrite(ctx, plan); err != nil {
-		return Proof{}, fmt.Errorf("%w; the erasure is incomplete, and this run has removed at least %s",
+		return Proof{}, fmt.Errorf("%w; the erasure is incomplete, and the brokers have confirmed the removal of %s",
 			err, output.Pluralize(s.outcome.Records, "record"))
 	}
 	if r.OnRewritten != nil {
 		r.OnRewritten()
 	}
-	c.Notef("consumers can no longer read the records; waiting until their bytes are gone")
+	if len(r.Records) > 0 {
+		c.Notef("consumers can no longer read the records; waiting until their bytes are gone")
+	}
 	if err := s.prove(ctx); err != nil {
 		return Proof{}, fmt.Errorf("the bytes are not gone yet: %w; run the command again for the proof", err)
 	}
+	s.warnOfNamesake()
 	return Proof{At: time.Now(), Outcome: s.outcome}, nil
 }
 
@@ -120,8 +124,16 @@ func open(ctx context.Context, c *client.Flags, r Request, changes bool) (*sessi
 		return nil, err
 	}
 	s.topicID = plan.TopicID
+	s.hasNamesake = plan.HasNamesake
 	s.records, err = sortByPartition(r.Records, len(plan.Partitions))
 	return s, err
+}
+
+func (s *session) warnOfNamesake() {
+	if s.hasNamesake {
+		s.Notef("warning: a deleted topic with this name can still be brought back, and the erasure does not cover it; " +
+			"`strandline tier status` says for how long, and a lower remote.recovery.window.ms ends that")
+	}
 }
 
 func (s *session) checkLogEnds(ctx context.Context) (warning string, _ error) {

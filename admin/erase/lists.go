@@ -18,21 +18,23 @@ import (
 	"strandline/tiering/erasure"
 )
 
-// ParseKeys returns the keys in a text with one on each line, and skips blank lines. No error quotes a key.
-func ParseKeys(text string) (keys []string, _ error) {
+// ParseKeys returns the keys in a text with one on each line, and the numbers of their lines. It skips blank lines. No
+// error quotes a key.
+func ParseKeys(text string) (keys []string, lines []int, _ error) {
 	for i, line := range strings.Split(text, "\n") {
 		switch key := strings.TrimSpace(line); {
 		case key == "":
 		case key != line: // a search for it would most likely find nothing, and so pass for an erasure
-			return nil, fmt.Errorf("line %d begins or ends with a space; remove that, or give this key with --key", i+1)
+			return nil, nil, fmt.Errorf("line %d begins or ends with a space; remove that, or give this key with --key", i+1)
 		default:
 			keys = append(keys, key)
+			lines = append(lines, i+1)
 		}
 	}
 	if len(keys) == 0 {
-		return nil, errors.New("it has no key")
+		return nil, nil, errors.New("it has no key")
 	}
-	return keys, nil
+	return keys, lines, nil
 }
 
 // ReadRecords reads JSON objects with a partition, an offset and a timestamp. It keeps none of their other fields, so

@@ -13,13 +13,14 @@ import (
 )
 
 func TestParseKeys(t *testing.T) {
-	keys, err := ParseKeys("a\n\nb c\n \n")
+	keys, lines, err := ParseKeys("a\n\nb c\n \n")
 	require.NoError(t, err)
 	require.Equal(t, []string{"a", "b c"}, keys)
-	_, err = ParseKeys("a\nsecret \n")
+	require.Equal(t, []int{1, 3}, lines)
+	_, _, err = ParseKeys("a\nsecret \n")
 	require.ErrorContains(t, err, "line 2")
 	require.NotContains(t, err.Error(), "secret")
-	_, err = ParseKeys("\n")
+	_, _, err = ParseKeys("\n")
 	require.ErrorContains(t, err, "no key")
 }
 

@@ -32,6 +32,8 @@ type session struct {
 	act     func(ctx context.Context, broker cluster.BrokerID, path string, body, result any) error
 	request Request
 	topicID cluster.TopicID
+	// hasNamesake is that of erasure.Plan.
+	hasNamesake bool
 	// records has the records of each partition, by offset.
 	records [][]erasure.Record
 

@@ -37,7 +37,7 @@ func binaryKeyError(place, text string, key []byte) error {
 		remedy = "search only the value, or for the key's bytes in that form"
 	}
 	return fmt.Errorf("no schema decodes the binary key '%s', so a text may miss it; %s, "+
-		"or give consume its registry with --schema-registry", hexStart(key), remedy)
+		"or give its registry with --schema-registry", hexStart(key), remedy)
 }
 
 // hexOf returns words that spell a text in hex: as an integer of a key's size if it can be one, and as text for a topic

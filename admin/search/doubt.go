@@ -60,7 +60,7 @@ func (s *Search) explain(g gravity, t *term, key, value []byte) error {
 		return binaryKeyError(s.place, t.text, key)
 	case g != binaryValue && s.current.valueErr != nil:
 		return fmt.Errorf("a value has a schema id, but is not decoded: %w; "+
-			"give consume the registry that has its schema with --schema-registry, or search for bytes in hex",
+			"if its schema is missing, give that registry with --schema-registry; otherwise search for bytes in hex",
 			s.current.valueErr)
 	case t.condition != nil:
 		return errors.New("a record is not JSON and has no schema id, so it has no fields; search it for a text instead")

@@ -15,7 +15,22 @@ type Keys struct {
 	hasEscape bool
 	// blindest is the text that the most binary keys may stand for. Its doubts are those of the set.
 	blindest term
+	// OnMatch, if set, is called for each text that matches a record's key, on the goroutine of that Search.
+	OnMatch func(text string, as Readings)
 }
+
+// Readings is a set of ways in which a text has matched keys.
+type Readings uint8
+
+const (
+	asItIs     Readings = 1 << iota
+	asSpelled           // as bytes in hex, or with escapes
+	asDocument          // as JSON in any layout, or as a decoded key
+)
+
+// Ambiguous reports whether the text is one key, and also spells another. So '31 32' is a key of five bytes, and spells
+// the key 12.
+func (r Readings) Ambiguous() bool { return r&asItIs != 0 && r&asSpelled != 0 }
 
 // NewKeys returns the set of at least one text.
 func NewKeys(texts []string) *Keys {
@@ -49,30 +64,54 @@ func (k *Keys) Search(decode Decoder) *Search {
 	var normal, decoded []byte
 	decodedKey := func([]byte) []byte { return decoded }
 	// The forms only select texts. wholeKey decides, as in a search for one of them.
-	matchesBy := func(key, form []byte) bool {
-		return slices.ContainsFunc(k.byForm[string(form)], func(text string) bool {
-			return wholeKey(text, decodedKey)(key, nil, nil)
-		})
-	}
-	matchesShown := func(key, shown []byte) bool {
-		if document, ok := trimJSON(shown); ok {
-			normal = appendNormal(normal[:0], document, false)
-			if matchesBy(key, normal) {
-				return true
+	// Each text and form is tried, also after a match, so that OnMatch gets them all.
+	var matches bool
+	tryForm := func(key, form []byte) {
+		for _, text := range k.byForm[string(form)] {
+			if wholeKey(text, decodedKey)(key, nil, nil) {
+				matches = true
+				if k.OnMatch != nil {
+					k.OnMatch(text, readingOf(text, key, decoded != nil))
+				}
 			}
 		}
-		return matchesBy(key, shown) || (k.hasEscape && matchesBy(key, []byte(output.EscapeInvisible(shown, ""))))
+	}
+	tryShown := func(key, shown []byte) {
+		if document, ok := trimJSON(shown); ok {
+			normal = appendNormal(normal[:0], document, false)
+			tryForm(key, normal)
+		}
+		tryForm(key, shown)
+		if k.hasEscape {
+			tryForm(key, []byte(output.EscapeInvisible(shown, "")))
+		}
 	}
 	s.terms[0].matches = func(key, _ []byte, _ iter.Seq2[[]byte, []byte]) bool {
-		decoded = nil
-		if matchesShown(key, key) {
+		matches, decoded = false, nil
+		tryShown(key, key)
+		if matches {
 			return true
 		}
-		if decoded = s.decodeKey(key); decoded == nil {
+		decoded = s.decodeKey(key)
+		if decoded == nil {
 			return false
 		}
-		unquoted := ""
-		return matchesShown(key, decoded) || (json.Unmarshal(decoded, &unquoted) == nil && matchesBy(key, []byte(unquoted)))
+		tryShown(key, decoded)
+		var unquoted string
+		if json.Unmarshal(decoded, &unquoted) == nil {
+			tryForm(key, []byte(unquoted))
+		}
+		return matches
 	}
 	return s
+}
+
+func readingOf(text string, key []byte, decoded bool) Readings {
+	if string(key) == text {
+		return asItIs
+	}
+	if _, isJSON := trimJSON([]byte(text)); isJSON || decoded {
+		return asDocument
+	}
+	return asSpelled
 }

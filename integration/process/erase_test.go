@@ -89,4 +89,23 @@ func TestAnErasureLeavesNoCopyAndNamesWhatItWaitsFor(t *testing.T) {
 	s.line(0, "topic erase trimmed --key %s --execute --timeout 1m", key)
 	require.Empty(t, filesWith(secret, store, s.Dir))
 	require.Equal(t, "1\n", s.does("", "consume", "trimmed", "--exit-at-end"))
+
+	// A key without a record is named, and one that also spells another key erases nothing.
+	write("trimmed", "31 32=text")
+	write("trimmed", "12=spelled")
+	require.Contains(t, s.line(0, "topic erase trimmed --key a --key b"), "no record has 1 of 2 keys (--key number 2)")
+	_, refusal, code := s.CLI("", "topic", "erase", "trimmed", "--key", "31 32", "--execute", "--force")
+	require.Equal(t, 1, code)
+	require.Contains(t, refusal, "also spells another one")
+	both := s.does("", "consume", "trimmed", "--search", "31 32", "--in", "exact", "--exit-at-end", "-o", "json")
+	first, _, _ := strings.Cut(both, "\n")
+	list := filepath.Join(t.TempDir(), "list.jsonl")
+	require.NoError(t, os.WriteFile(list, []byte(first), 0o600))
+	s.line(0, "topic erase trimmed --records %s --execute --timeout 1m", list)
+	require.Equal(t, "1\nspelled\n", s.does("", "consume", "trimmed", "--exit-at-end"))
+
+	s.line(0, "cluster config set remote.recovery.window.ms=1h")
+	s.line(0, "topic delete trimmed")
+	s.line(0, "topic create trimmed --partitions 1")
+	require.Contains(t, s.line(0, "topic erase trimmed --key a"), "a deleted topic with this name")
 }

@@ -60,6 +60,8 @@ func (r Refusal) Error() string { return string(r) }
 type Plan struct {
 	TopicID    cluster.TopicID `json:"topicId"`
 	Partitions []PartitionPlan `json:"partitions"`
+	// HasNamesake says that the recovery window keeps a deleted topic with the same name, which no erasure reaches.
+	HasNamesake bool `json:"hasNamesake,omitempty"`
 }
 
 // PartitionPlan is one partition of a Plan.

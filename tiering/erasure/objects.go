@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"time"
 
 	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
@@ -63,13 +64,22 @@ func (s *Service) objectsOf(tp cluster.TopicPartition, w Work) iter.Seq2[Object,
 	}
 }
 
-// plan reads only the catalog.
+func (s *Service) keepsDeletedTopic(name string) bool {
+	for id, t := range s.cfg.Image().DeletedTopics() {
+		if t.Name == name && time.Since(time.UnixMilli(t.DeletedMs)) < s.cfg.Window(cluster.TopicPartition{Topic: id}) {
+			return true
+		}
+	}
+	return false
+}
+
+// plan reads only the metadata.
 func (s *Service) plan(t *image.Topic, records []Record) (Plan, error) {
 	byPartition := map[int32][]Record{}
 	for _, r := range records {
 		byPartition[r.Partition] = append(byPartition[r.Partition], r)
 	}
-	plan := Plan{TopicID: t.ID}
+	plan := Plan{TopicID: t.ID, HasNamesake: s.keepsDeletedTopic(t.Name)}
 	for i, p := range t.Partitions {
 		tp := cluster.TopicPartition{Topic: t.ID, Partition: int32(i)}
 		sum, _ := s.cfg.Catalog.Summary(tp)
