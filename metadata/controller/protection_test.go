@@ -117,7 +117,7 @@ func TestEveryTopicKeyIsJudged(t *testing.T) {
 		index.interval.bytes internal.segment.bytes leader.replication.throttled.replicas local.retention.bytes local.retention.ms
 		max.compaction.lag.ms max.decompressed.message.bytes max.message.bytes message.timestamp.after.max.ms
 		message.timestamp.before.max.ms message.timestamp.type min.cleanable.dirty.ratio min.insync.replicas preallocate
-		remote.compression.type
+		remote.compression.type remote.key.index.enable
 		reassignment.throttled.rate remote.copy.lag.bytes remote.copy.lag.ms remote.copy.max.lag.ms remote.log.copy.disable
 		segment.bytes segment.index.bytes segment.jitter.ms segment.ms unclean.leader.election.enable write.path`)
 	for _, k := range config.TopicKeys() {
