@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/storage/recordbatch"
+	"strandline/integration/kit"
 	"strandline/internal/cluster"
 	"strandline/internal/keyhash"
 	"strandline/metadata/request"
@@ -291,9 +292,7 @@ func (r *repeatedBatch) ReadAt(p []byte, off int64) (n int, _ error) {
 }
 
 func TestAGibibyteOfTinyRecordsTakesBoundedMemory(t *testing.T) {
-	if os.Getenv("STRANDLINE_LONG") == "" {
-		t.Skip("set STRANDLINE_LONG=1")
-	}
+	kit.OnlyLong(t)
 	var keys [][]byte
 	for n := range 200_000 {
 		keys = append(keys, binary.BigEndian.AppendUint32(nil, uint32(n))[1:])
