@@ -44,7 +44,7 @@ func withFaults(t *testing.T, nodes int32, test func(*testing.T, *damaged), file
 	if path == "" {
 		t.Parallel()
 		path = filepath.Join(t.TempDir(), "nodes.log")
-		child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=5m")
+		child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", childTimeout)
 		child.Env = append(os.Environ(), logVariable+"="+path, "GOMAXPROCS=1")
 		output, err := child.CombinedOutput()
 		require.NoError(t, err, "%s\n%s", output, strings.Join(linesWith(t, path, "level=WARN"), ""))

@@ -18,6 +18,10 @@ import (
 	"strandline/tiering/objstore/mem"
 )
 
+// childTimeout is on the real clock, and the gate may leave these tests no processor for half an hour. It is below
+// testrun's timeout for the suite, so that a child that hangs prints its own goroutines.
+const childTimeout = "-test.timeout=80m"
+
 // logVariable names the file for the nodes' logs. It is set only in a child process.
 const logVariable = "TEST_SEAMS_LOG"
 
@@ -45,7 +49,7 @@ func runSeeds(t *testing.T, seeds []uint64, longCount uint64, course func(*world
 			dir, err := os.MkdirTemp("", fmt.Sprintf("strandline-seams-%d-", seed))
 			require.NoError(t, err)
 			log, chosen := filepath.Join(dir, "nodes.log"), fmt.Sprint("STRANDLINE_SEED=", seed)
-			child := exec.CommandContext(t.Context(), os.Args[0], only, "-test.timeout=5m")
+			child := exec.CommandContext(t.Context(), os.Args[0], only, childTimeout)
 			child.Env = append(os.Environ(), logVariable+"="+log, chosen, "GOMAXPROCS=1", "GOGC=400")
 			output, err := child.CombinedOutput()
 			if err != nil {

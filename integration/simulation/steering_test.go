@@ -27,6 +27,10 @@ import (
 	"strandline/tiering/objstore/mem"
 )
 
+// childTimeout is on the real clock, and the gate may leave these tests no processor for half an hour. It is below
+// testrun's timeout for the suite, so that a child that hangs prints its own goroutines.
+const childTimeout = "-test.timeout=80m"
+
 const steeringLogVariable = "TEST_STEERING_LOG"
 
 // TestSteering follows clients in the zone of a bucket topic's follower, while that follower
@@ -34,7 +38,7 @@ const steeringLogVariable = "TEST_STEERING_LOG"
 func TestSteering(t *testing.T) {
 	path := os.Getenv(steeringLogVariable)
 	if path == "" {
-		child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestSteering$", "-test.timeout=3m")
+		child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestSteering$", childTimeout)
 		child.Env = append(os.Environ(), steeringLogVariable+"="+filepath.Join(t.TempDir(), "nodes.log"), "GOMAXPROCS=1")
 		output, err := child.CombinedOutput()
 		require.NoError(t, err, "%s", output)
