@@ -3,8 +3,8 @@ package api_test
 import (
 	"encoding/binary"
 	"io"
-	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -13,6 +13,7 @@ import (
 	"strandline/broker/api"
 	"strandline/broker/partition"
 	"strandline/broker/storage/recordbatch"
+	"strandline/integration/kit/memnet"
 	"strandline/metadata/config"
 )
 
@@ -115,15 +116,19 @@ func TestAnOldAnswerIsBounded(t *testing.T) {
 }
 
 // Clients that do not read their answers keep the others' from being made, and
-// no longer than that.
+// no longer than that. On the real clock, a busy machine would make the server
+// take these clients for frozen, and close them.
 func TestOldAnswersTogetherAreBounded(t *testing.T) {
-	k := newKit(t, legacy)
+	synctest.Test(t, oldAnswersTogetherAreBounded)
+}
+
+func oldAnswersTogetherAreBounded(t *testing.T) {
+	k := newKitOn(t, memnet.New().Host("broker"), legacy)
 	id := doubles(k, newDouble(k, 90, 100_000))
 	var slow []*client
 	var sizes []int
 	for range oldAnswersBytes / oldAnswerBytes {
 		c := k.dial()
-		require.NoError(t, c.c.(*net.TCPConn).SetReadBuffer(64<<10))
 		c.send(hungry(id, 1), 3)
 		require.NoError(t, c.c.SetReadDeadline(time.Now().Add(patience)))
 		var size [4]byte
