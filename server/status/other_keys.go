@@ -35,8 +35,16 @@ const (
 	keyLookupSlotBytes = 128 << 10
 )
 
-// keyLookupSlots bounds the lookups of all requests together.
-var keyLookupSlots = semaphore.NewWeighted(keyLookupSlotCount)
+// keyLookupSlots bounds the lookups of all of a broker's requests together. The zero value is ready for use.
+type keyLookupSlots struct {
+	once  sync.Once
+	slots *semaphore.Weighted
+}
+
+func (k *keyLookupSlots) get() *semaphore.Weighted {
+	k.once.Do(func() { k.slots = semaphore.NewWeighted(keyLookupSlotCount) })
+	return k.slots
+}
 
 // otherKeys finds the uploaded offsets that a search for some keys can skip. An outdated catalog does no harm, because
 // an uploaded offset never gets another record.
@@ -55,7 +63,7 @@ func (r *Reporter) otherKeys(ctx context.Context, q Query) (report.OtherKeys, er
 	case !slices.IsSorted(query.Probe.Hashes):
 		return report.OtherKeys{}, fmt.Errorf("%w: the hashes do not rise", errBadQuery)
 	}
-	page := otherKeysPage{catalog: r.Meta.Catalog(), query: query}
+	page := otherKeysPage{catalog: r.Meta.Catalog(), query: query, slots: r.keyLookups.get()}
 	if r.Parts != nil {
 		page.find = r.Parts.Remote.FindKeys
 	}
@@ -71,6 +79,7 @@ type otherKeysPage struct {
 	catalog watch.Catalog
 	find    func(context.Context, catalog.Segment, segmentobject.KeyLookup) ([]segmentobject.OffsetRange, error)
 	query   report.OtherKeysQuery
+	slots   *semaphore.Weighted
 
 	// Lookups begin until beginning ends, and are given up when reading ends.
 	beginning, reading context.Context
@@ -193,12 +202,12 @@ func (p *otherKeysPage) beginLookup(o *searchedObject, found *atomic.Bool) bool 
 		return false
 	}
 	slots := min(1+lookup.Bytes()/keyLookupSlotBytes, keyLookupSlotsMax)
-	if !keyLookupSlots.TryAcquire(slots) && keyLookupSlots.Acquire(p.beginning, slots) != nil {
+	if !p.slots.TryAcquire(slots) && p.slots.Acquire(p.beginning, slots) != nil {
 		p.failed.Store(true)
 		return false
 	}
 	p.lookups.Go(func() {
-		defer keyLookupSlots.Release(slots)
+		defer p.slots.Release(slots)
 		if mayHave, err := p.find(p.reading, o.Segment, lookup); err == nil {
 			o.mayHave = mayHave
 			p.read.Store(true)

@@ -48,6 +48,7 @@ func askSlowStore(
 ) report.OtherKeys {
 	q.Probe, q.WaitMs = keyhash.Probe{Hashes: []uint64{1}}, time.Minute.Milliseconds()
 	page := otherKeysPage{catalog: &indexedCatalog{datedCatalog{objects: objects}}, query: q}
+	page.slots = new(keyLookupSlots).get()
 	page.find = func(
 		ctx context.Context, s catalog.Segment, _ segmentobject.KeyLookup,
 	) ([]segmentobject.OffsetRange, error) {
@@ -115,6 +116,13 @@ func TestAPageOfOtherKeysEndsInTime(t *testing.T) {
 		query = report.OtherKeysQuery{Ranges: []report.OffsetRange{{End: 9000}}, UntilFound: true}
 		require.Equal(t, []report.OffsetRange{{From: 40, End: 9000}}, askSlowStore(t, 900, time.Second, query).Rest)
 	})
+}
+
+func TestEachBrokerHasItsOwnSlotsForKeyLookups(t *testing.T) {
+	var busy, other Reporter
+	require.True(t, busy.keyLookups.get().TryAcquire(keyLookupSlotCount))
+	require.False(t, busy.keyLookups.get().TryAcquire(1))
+	require.True(t, other.keyLookups.get().TryAcquire(1))
 }
 
 func TestOtherKeysNeedTheRightToRead(t *testing.T) {

@@ -103,6 +103,7 @@ type Reporter struct {
 	traffic       trafficMeter
 	timestamps    recentCache[Position, time.Time]
 	searches      recordSearches
+	keyLookups    keyLookupSlots
 	panics        ratelimit.Log
 	inodeCount    singleflight.Group // keeps calls from piling up on a disk that hangs
 	loadPlans     singleflight.Group
