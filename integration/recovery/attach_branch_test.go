@@ -295,6 +295,47 @@ func TestABranchSkipsOnlyWhatItsSourceHasExpired(t *testing.T) {
 	branch.awaitRange("damaged", 0, 0, 4)
 }
 
+func TestABranchAndAViewLoseOnlyTheRecordsThatTheSourceErases(t *testing.T) {
+	t.Parallel()
+	dir, store := folderStore(t)
+	source := startSite(t, 1, store)
+	source.create("orders", 1, "segment.ms=3600000", "file.delete.delay.ms=0")
+	producer := source.transactor("orders")
+	kit.Transact(t, producer, kgo.TryCommit, "first", "secret-1", "secret-2")
+	kit.Transact(t, producer, kgo.TryAbort, "aborted")
+	source.flush("orders")
+	source.Write("orders", 0, "secret-3") // alone in its object
+	source.flush("orders")
+	source.Write("orders", 0, "last", "secret-4")
+	source.flush("orders")
+	branch, view := startSite(t, 1, attachedTo(store)), startSite(t, 1, attachedTo(store))
+	view.attach("--as-of", now(t), "--execute")
+	branch.attach("--writable", "--execute")
+	branch.Write("orders", 0, "own")
+
+	source.Write("orders", 0, "later")
+	for _, search := range []string{"secret-1", "secret"} { // the first object is rewritten twice
+		list := filepath.Join(t.TempDir(), "found.jsonl")
+		found := source.run("consume", "orders", "--search", search, "--in", "value", "--exit-at-end", "-o", "json")
+		require.NoError(t, os.WriteFile(list, []byte(found), 0o600))
+		source.run("topic", "erase", "orders", "--records", list, "--execute")
+	}
+	require.Empty(t, holding(t, dir, "secret"))
+
+	for attached, want := range map[*site]string{branch: "first\nlast\nown\n", view: "first\nlast\n"} {
+		// The branch has read its last object at its start, and may still have that in its cache.
+		node := attached.Node(1)
+		require.Zero(t, node.Stop())
+		require.NoError(t, os.RemoveAll(filepath.Join(node.Dir, "cache")))
+		node.MustStart()
+		require.Equal(t, want, attached.run("consume", "orders", "--offset", "earliest", "--exit-at-end",
+			"--isolation-level", "read_committed"))
+		require.NotContains(t, node.Log(), "level=ERROR")
+	}
+	branch.awaitRange("orders", 0, 0, 10)
+	view.awaitRange("orders", 0, 0, 9)
+}
+
 // The last objects give a new replica its state. One topic keeps it, one loses it to a trim, and one for no known
 // reason.
 func TestABranchMovesToANewBrokerAfterItsObjectsAreGone(t *testing.T) {

@@ -97,6 +97,42 @@ func TestAFollowedListChangesOnlyFromItsLastGeneration(t *testing.T) {
 	require.NotEqual(t, cluster.NoBroker, f.topic("t").Partitions[1].Leader)
 }
 
+func TestAServedViewOrBranchAdoptsOnlyOneRewriteForOneObject(t *testing.T) {
+	for _, mode := range []config.AttachMode{config.AttachFrozen, config.AttachBranch} {
+		f := newFleet(t, 3)
+		f.must(attachT(mode, 5))
+		f.must(request.RaiseCounters{LeaderEpochs: map[cluster.TopicPartition]cluster.LeaderEpoch{f.tp(): 1000}})
+		f.must(f.adoption(0, 0, 10))
+		f.must(f.adoption(1, 10, 20))
+		f.must(request.EaseHolds{Topics: []cluster.TopicID{f.tp().Topic}, To: cluster.NoHold})
+		rewrite := func(base, end cluster.Offset) request.AdoptObjects {
+			r := f.adoption(2, base, end)
+			r.RemoteEnd = 20
+			r.Segments[0].Object.Rewritten = true
+			return r
+		}
+		for name, change := range map[string]func(*request.AdoptObjects){
+			"a plain upload": func(r *request.AdoptObjects) { r.Segments[0].Object.Rewritten = false },
+			"a merge":        func(r *request.AdoptObjects) { *r = rewrite(0, 20) },
+			"a part":         func(r *request.AdoptObjects) { *r = rewrite(0, 5) },
+			"a later start":  func(r *request.AdoptObjects) { r.LogStart = 1 },
+			"a later end":    func(r *request.AdoptObjects) { r.RemoteEnd = 30 },
+			"no object":      func(r *request.AdoptObjects) { r.Segments = nil },
+			"two objects":    func(r *request.AdoptObjects) { r.Segments = append(r.Segments, rewrite(10, 20).Segments...) },
+		} {
+			r := rewrite(0, 10)
+			change(&r)
+			require.ErrorContains(t, f.ask(r), "rules this change of its segments out", name)
+		}
+		epoch := f.part().LeaderEpoch
+		f.must(rewrite(0, 10))
+		require.ErrorIs(t, f.ask(rewrite(10, 20)), request.ErrInvalidSegmentState, "the generation has changed")
+		sum := f.summary()
+		require.Equal(t, []int64{0, 20, 2}, []int64{int64(sum.LogStart), int64(sum.RemoteEnd), sum.LiveCount})
+		require.Equal(t, epoch, f.part().LeaderEpoch)
+	}
+}
+
 func TestAFrozenTopicNeverChanges(t *testing.T) {
 	f := attachedFleet(t, config.AttachFrozen, 5)
 	require.ErrorIs(t, f.ask(f.adoption(1, 10, 20)), request.ErrInvalidRequest)

@@ -3,7 +3,8 @@
 // docs/decisions/0033-attach.md has the reasons.
 //
 // Owns: when a partition is compared with its source, and why it waits; when a branch gives up inherited records that
-// are gone. May not touch: objects, other than to read them; replicas, which take their offsets from the catalog.
+// are gone; which object may take the place of one that an erasure has deleted (erasure.go). May not touch: objects,
+// other than to read them; replicas, which take their offsets from the catalog.
 //
 // The source's snapshot gives new partitions, configs, an archive's gaps and the schemas topic (growth.go). It also
 // tells which names no client may create automatically (source.go).
@@ -18,7 +19,9 @@
 //   - A4 Nothing takes an offset in a read-only topic: no client, marker or dead letter.
 //   - A5 A partition's leader epoch exceeds that of every served batch. A branch's producer ids exceed
 //     those that it inherits.
-//   - A6 No record is skipped silently. A frozen topic never changes.
+//   - A6 No record is skipped silently. A frozen topic changes in one way only, which a branch shares: an object
+//     that is gone gives way to the copy that the source's erasures have made of it. That copy lacks only the erased
+//     records, and moves no offset.
 //   - A7 Attached metadata never owns a store, and a store's owner never attaches.
 //   - A8 The store is outside input. Bad content stops one partition or the plan, never a broker.
 //

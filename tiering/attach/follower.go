@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -68,8 +69,8 @@ type followed struct {
 	state State
 	// refreshed is closed after the step that readers wait for. It is nil once that step has begun.
 	refreshed chan struct{}
-	// missedEnd is the lowest end offset of the objects that those readers have missed.
-	missedEnd cluster.Offset
+	// missedEnds holds the end offset of each object that those readers have missed.
+	missedEnds map[cluster.Offset]bool
 }
 
 // State says how far a followed partition is behind its source's store.
@@ -240,7 +241,7 @@ func (f *Follower) ledPartitions() map[cluster.TopicPartition]*followed {
 // stepAndRecord runs one step; p.stepping is held.
 func (f *Follower) stepAndRecord(ctx context.Context, tp cluster.TopicPartition, p *followed) {
 	began := f.cfg.Now()
-	err := f.stepWithRetries(ctx, tp, &p.position)
+	err := f.withRetries(ctx, func(ctx context.Context) error { return f.step(ctx, tp, &p.position) })
 	if (err == nil || errors.Is(err, ErrGoneFromSource)) && f.knownSource().uploadsOff[tp.Topic] {
 		err = ErrUploadsOff
 	}
@@ -269,15 +270,15 @@ func (f *Follower) record(tp cluster.TopicPartition, p *followed, began time.Tim
 }
 
 // Refresh steps a followed partition in which a reader has missed an object, on any broker. It returns after a step
-// that began after the call, or when ctx ends. The step outlasts ctx, so a later read gains from it. In a branch, the
-// step only skips what the source has expired. Other partitions are left alone. missedEnd is the offset after the
-// object's records.
+// that began after the call, or when ctx ends. The step outlasts ctx, so a later read gains from it. In a branch or a
+// frozen partition, the step only takes an erasure's copy of the object, and a branch skips what the source has expired.
+// Other partitions are left alone. missedEnd is the offset after the object's records.
 func (f *Follower) Refresh(ctx context.Context, tp cluster.TopicPartition, missedEnd cluster.Offset) error {
-	if t, ok := f.cfg.Metadata.Image().TopicByID(tp.Topic); !ok ||
-		(!isFollowed(t) && t.AttachMode() != config.AttachBranch) {
+	t, ok := f.cfg.Metadata.Image().TopicByID(tp.Topic)
+	if !ok || !t.IsAttached() || t.Hold != cluster.NoHold {
 		return nil
 	}
-	refreshed, err := f.queueRefresh(tp, missedEnd)
+	refreshed, err := f.queueRefresh(tp, t.AttachMode(), missedEnd)
 	if err != nil {
 		return err
 	}
@@ -290,7 +291,7 @@ func (f *Follower) Refresh(ctx context.Context, tp cluster.TopicPartition, misse
 }
 
 func (f *Follower) queueRefresh(
-	tp cluster.TopicPartition, missedEnd cluster.Offset,
+	tp cluster.TopicPartition, mode config.AttachMode, missedEnd cluster.Offset,
 ) (refreshed <-chan struct{}, _ error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -299,24 +300,29 @@ func (f *Follower) queueRefresh(
 	}
 	p := f.partitionLocked(tp)
 	if p.refreshed != nil {
-		p.missedEnd = min(p.missedEnd, missedEnd)
+		p.missedEnds[missedEnd] = true
 		return p.refreshed, nil
 	}
 	done := make(chan struct{})
 	p.refreshed = done
-	p.missedEnd = missedEnd
+	p.missedEnds = map[cluster.Offset]bool{missedEnd: true}
 	f.done.Go(func() {
 		defer close(done)
 		p.stepping.Lock()
 		defer p.stepping.Unlock()
 		f.mu.Lock()
 		p.refreshed = nil
-		lowestEnd := p.missedEnd
+		missedEnds := slices.Sorted(maps.Keys(p.missedEnds))
 		f.mu.Unlock()
-		if f.cfg.Metadata.Image().IsBranch() {
-			f.skipExpired(f.ctx, tp, lowestEnd)
-		} else {
+		if mode == config.AttachFollowed {
 			f.stepAndRecord(f.ctx, tp, p)
+			return
+		}
+		if mode == config.AttachBranch {
+			f.skipExpired(f.ctx, tp, missedEnds[0])
+		}
+		for _, end := range missedEnds {
+			f.followErasure(f.ctx, tp, end)
 		}
 	})
 	return done, nil

@@ -37,11 +37,12 @@ type position struct {
 	runs       []manifest.RunRef // the catalog lists their segments while it has that generation
 }
 
-func (f *Follower) stepWithRetries(ctx context.Context, tp cluster.TopicPartition, at *position) error {
+// withRetries runs a step, and again if the store or the catalog has changed under it.
+func (f *Follower) withRetries(ctx context.Context, step func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	for attempt := 1; ; attempt++ {
-		err := f.step(ctx, tp, at)
+		err := step(ctx)
 		overtaken := errors.Is(err, objstore.ErrNotFound) || errors.Is(err, request.ErrInvalidSegmentState) ||
 			errors.Is(err, request.ErrFencedLeaderEpoch) ||
 			errors.Is(err, request.ErrNotController) || errors.Is(err, request.ErrOutcomeUnknown)

@@ -15,6 +15,7 @@ import (
 	"strandline/metadata/catalog"
 	"strandline/metadata/catalog/catalogtest"
 	"strandline/metadata/command"
+	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
 	"strandline/metadata/watch"
@@ -48,6 +49,7 @@ type pair struct {
 	at      position
 
 	live       []manifest.Segment
+	trimmedTo  cluster.Offset
 	uploads    int
 	generation int64
 	latest     *manifest.Manifest
@@ -65,11 +67,16 @@ func (p *pair) Submit(ctx context.Context, req request.Request) (request.Result,
 }
 
 func newPair(t *testing.T, segments int) *pair {
+	return newPairInMode(t, config.AttachFollowed, segments)
+}
+
+func newPairInMode(t *testing.T, mode config.AttachMode, segments int) *pair {
 	b := images.New(t)
 	b.AddBroker(command.BrokerRegistered{ID: 1})
 	b.Apply(image.AttachmentRecords("loc", false)...)
 	p := &pair{t: t, catalog: tiertest.NewCatalog(), store: &countingStore{Store: mem.New()}, generation: 1}
-	p.tp = b.AddTopic(command.TopicCreated{Name: "t"}, images.Healthy(1))
+	configs := map[string]string{config.AttachModeKey: string(mode)}
+	p.tp = b.AddTopic(command.TopicCreated{Name: "t", Configs: configs}, images.Healthy(1))
 	p.img = b.Image()
 	p.catalog.SetEpoch(p.tp, 1)
 	p.latest = &manifest.Manifest{}
@@ -84,6 +91,7 @@ func newPair(t *testing.T, segments int) *pair {
 
 func (p *pair) object(n int) manifest.Segment {
 	s := catalogtest.Segment(n)
+	s.Object.RecordCount = 10
 	id := cluster.NewSegmentID()
 	key := p.f.writer().Layout.SegmentKey(p.tp, s.Base, id)
 	return manifest.Segment{ID: id, Base: s.Base, End: s.End, Key: key, Object: s.Object}
@@ -111,14 +119,14 @@ func (p *pair) liveAfter(from cluster.Offset) iter.Seq2[manifest.Segment, error]
 
 type stepCost struct{ gets, entries int }
 
-// follow writes the source's next manifest, and requires that one step adopts its list.
-func (p *pair) follow() stepCost {
+// publish writes the source's next manifest.
+func (p *pair) publish() {
 	w := p.f.writer()
 	w.RunSegments = segmentsPerRun
 	draft, err := w.Draft(manifest.Previous{Manifest: p.latest, Own: true}, manifest.Manifest{
 		Partition:  p.tp,
 		Version:    manifest.Version{Sequence: p.latest.Sequence + 1},
-		LogStart:   p.live[0].Base,
+		LogStart:   max(p.live[0].Base, p.trimmedTo),
 		LiveStart:  p.live[0].Base,
 		RemoteEnd:  p.live[len(p.live)-1].End,
 		Generation: p.generation,
@@ -126,7 +134,11 @@ func (p *pair) follow() stepCost {
 	require.NoError(p.t, err)
 	p.latest, err = w.Put(p.t.Context(), draft)
 	require.NoError(p.t, err)
+}
 
+// follow writes the source's next manifest, and requires that one step adopts its list.
+func (p *pair) follow() stepCost {
+	p.publish()
 	before := stepCost{p.store.gets, p.catalog.Reads(p.tp)}
 	require.NoError(p.t, p.f.step(p.t.Context(), p.tp, &p.at))
 	cost := stepCost{p.store.gets - before.gets, p.catalog.Reads(p.tp) - before.entries}

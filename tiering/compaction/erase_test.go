@@ -59,7 +59,7 @@ func TestAnErasureRemovesOnlyTheNamedRecords(t *testing.T) {
 			w.write(8, "x=secret") // 8
 			w.decide(8, recordbatch.ControlCommit)
 			w.object("x=secret") // 10
-			before := w.read()
+			before, input := w.read(), w.live()[0].ID
 
 			out := w.mustErase(1, 6, 8, 10)
 			after := w.read() // this compares each record, the epochs and the producers, and wants the last batch
@@ -69,6 +69,7 @@ func TestAnErasureRemovesOnlyTheNamedRecords(t *testing.T) {
 			require.Equal(t, erasure.Outcome{Records: 4, Objects: 1, Bytes: w.live()[0].Object.ObjectBytes}, out)
 			require.EqualValues(t, 11, w.summary().Floor)
 			require.True(t, manifest.IsErasure(w.live()[0].ID))
+			require.True(t, erasure.IsOutputOf(w.live()[0].ID, input))
 		})
 	}
 }

@@ -14,6 +14,8 @@
 //     counts. So a run that finds no record still proves an earlier one.
 //   - E3 A broker, a disk or a store that cannot be asked counts as having the records.
 //   - E4 Every request is judged anew against current metadata, because a topic can change while a command runs.
+//   - E5 An output's id begins as its input's does (lineage.go). So a branch or a frozen view can tell which object
+//     took the place of one that it lists (attach A6).
 //
 // Goroutines: one for each rewrite, of which one works at a time. It ends a minute after its command last asked.
 // Service.Close waits for them.

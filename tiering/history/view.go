@@ -24,7 +24,7 @@ type View struct {
 }
 
 // ReadView reads the list of a manifest that w.Read has returned. It adopts no footer, because the source may yet
-// abandon such an upload. It skips the given runs, which must be those of the view that the catalog lists.
+// abandon such an upload. It skips the given runs. For AdoptView, the catalog must list their segments.
 func ReadView(ctx context.Context, w manifest.Writer, m *manifest.Manifest, adopted ...manifest.RunRef) (*View, error) {
 	damaged := func(format string, args ...any) error {
 		return &manifest.CorruptError{
