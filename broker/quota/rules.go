@@ -17,6 +17,9 @@ const (
 	connections
 )
 
+// requestKinds counts the kinds that limit a connection's requests. Those are all before connections.
+const requestKinds = connections
+
 // configKeys are Kafka's configuration keys of the quota kinds.
 var configKeys = [...]string{
 	access.ProducerByteRate, access.ConsumerByteRate, access.RequestPercentage, access.ControllerMutationRate,

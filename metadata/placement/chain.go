@@ -43,8 +43,14 @@ func (l *layout) chainFrom(from int, first *plannedPartition, busy [][]*plannedP
 		if last.p == nil {
 			return next.p == first
 		}
+		// The broker between the two changes takes last and hands next on.
 		gained := last.traffic() - next.traffic()
-		return gained <= max(t.largestShift(from, next.from), last.traffic()/10) && -gained <= last.traffic()/2
+		// It may gain what a direct shift could give it. Without such room it may still gain a tenth, because no two
+		// partitions are exactly as busy. attempt takes the chain back if that does not pay.
+		mostGained := max(t.largestShift(from, next.from), last.traffic()/10)
+		// It may lose only half as much as it takes, or the chain would mainly relieve the wrong broker.
+		mostLost := last.traffic() / 2
+		return gained <= mostGained && -gained <= mostLost
 	}
 	return l.leaderPath(from, busy, mayFollow, func(h transfer) bool {
 		return t.wantsShift(from, h.to) && h.traffic() <= t.largestShift(from, h.to)
@@ -104,8 +110,8 @@ func (l *layout) shiftByDetour(kind stepKind) {
 	}
 }
 
-// journalEntry is a move, and the reason that its partition had before.
-type journalEntry struct {
+// undoEntry is a move, and the reason that its partition had before.
+type undoEntry struct {
 	transfer
 	reason MoveReason
 }
@@ -114,14 +120,14 @@ type journalEntry struct {
 func (l *layout) attempt(try func() bool) bool {
 	t := l.traffic
 	steps, spread := l.steps, t.spread()
-	var journal []journalEntry
-	l.journal = &journal
+	var undoLog []undoEntry
+	l.undoLog = &undoLog
 	ok := try()
-	l.journal = nil
+	l.undoLog = nil
 	if ok && spread-t.spread() >= t.largeGain() {
 		return true
 	}
-	for _, e := range slices.Backward(journal) {
+	for _, e := range slices.Backward(undoLog) {
 		l.move(e.p, e.to, e.from, e.reason)
 		e.p.reason = e.reason
 	}
@@ -153,6 +159,7 @@ func (l *layout) changeLeaders(chain []transfer, kind stepKind) bool {
 // wayBack returns changes of quiet leaders that restore the counts after h, or nil.
 func (l *layout) wayBack(h transfer) []transfer {
 	search := func(parts [][]*plannedPartition, fits func(transfer) bool) []transfer {
+		// A leader that goes back undoes a part of h's gain, so it may have only a quarter of h's traffic.
 		quiet := func(_, next transfer) bool { return next.p.Load.Led <= h.p.Load.Led/4 && fits(next) }
 		return l.leaderPath(h.to, parts, quiet, func(last transfer) bool { return last.to == h.from })
 	}

@@ -28,7 +28,7 @@ type layout struct {
 
 	traffic  *traffic            // nil in a plan by count
 	harmless func(transfer) bool // if set, counts are evened out only by the transfers that it accepts
-	journal  *[]journalEntry     // set during an attempt
+	undoLog  *[]undoEntry        // set during an attempt
 }
 
 // counts holds the number of replicas and of preferred leaders for each broker.
@@ -121,8 +121,8 @@ func (l *layout) addToCounts(p *plannedPartition, n int) {
 // move moves p's replica between two brokers. If the target already has a replica, the two swap positions in the
 // replica list.
 func (l *layout) move(p *plannedPartition, from, to int, why MoveReason) {
-	if l.journal != nil {
-		*l.journal = append(*l.journal, journalEntry{transfer{p, from, to}, p.reason})
+	if l.undoLog != nil {
+		*l.undoLog = append(*l.undoLog, undoEntry{transfer{p, from, to}, p.reason})
 	}
 	if l.traffic != nil {
 		l.traffic.record(transfer{p, from, to})

@@ -40,12 +40,12 @@ func (a avroCompatChecker) matches(r, w *avro.SchemaNode) bool {
 	if r.Type != w.Type {
 		return slices.Contains(avroPromotions[r.Type], w.Type)
 	}
-	namespace, own := splitName(r.Name, "")
-	theirs, other := splitName(w.Name, "")
-	return own == other || slices.ContainsFunc(r.Aliases, func(alias string) bool {
+	readerNamespace, readerName := splitName(r.Name, "")
+	writerNamespace, writerName := splitName(w.Name, "")
+	return readerName == writerName || slices.ContainsFunc(r.Aliases, func(alias string) bool {
 		a.spendOnSearch(16 + len(alias))
-		// in Java, ".T" does not find T
-		return joinPath(splitName(alias, namespace)) == w.Name && (theirs != "" || namespace == "")
+		// As in Java, the alias ".T" of a reader with a namespace does not find a writer T without one.
+		return joinPath(splitName(alias, readerNamespace)) == w.Name && (writerNamespace != "" || readerNamespace == "")
 	})
 }
 

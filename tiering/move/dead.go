@@ -35,8 +35,9 @@ func (p *partitionCopy) removeDead(ctx context.Context, s sourceManifests) (int6
 	return int64(len(segments)), nil
 }
 
-// deadManifestKeys picks from the manifests that only the target has. Those before the copied one go if segments go.
-// A later one goes only if it marks a deletion, which the source has undone.
+// deadManifestKeys picks from the manifests that only the target has. A manifest that is older than the copied one may
+// list the dead segments, so it is deleted whenever segments are. A newer manifest is deleted only if it marks the
+// topic's deletion, which the source has undone.
 func (p *partitionCopy) deadManifestKeys(
 	ctx context.Context, s sourceManifests, segmentsGo bool,
 ) (keys []string, _ error) {
@@ -65,6 +66,8 @@ func (b *batch) deadSegmentKeys(ctx context.Context, m *manifest.Manifest, names
 	if m.Compacted() && len(names) > 0 {
 		for s, err := range b.to.manifests().LiveSegments(ctx, m) {
 			if err != nil {
+				// An object counts as replaced only by a segment in this list. So a short list leaves dead objects in the
+				// target, but never deletes a live one.
 				break
 			}
 			live = append(live, s)
