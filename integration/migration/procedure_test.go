@@ -33,7 +33,8 @@ type procedure struct {
 	secured           map[*side]string // the address of the listener with TLS and SCRAM
 }
 
-func startProcedure(t *testing.T) *procedure {
+// startProcedure starts both clusters. Only Strandline's brokers get the extra settings.
+func startProcedure(t *testing.T, extra map[string]string) *procedure {
 	p := &procedure{t: t, page: "migrate.md", dir: t.TempDir(), ca: kit.NewCA(t)}
 	settings := p.ca.Stores(p.ca.Issue("broker", "127.0.0.1"))
 	maps.Copy(settings, map[string]string{
@@ -66,6 +67,7 @@ func startProcedure(t *testing.T) *procedure {
 	settings["remote.log.manager.task.interval.ms"] = "1000"
 	settings["remote.object.delete.delay.ms"] = "500"
 	settings["log.segment.delete.delay.ms"] = "500"
+	maps.Copy(settings, extra)
 	c := kit.NewCluster(t, 3, settings)
 	for i, node := range c.Nodes {
 		site := c.Site(int32(i + 1))
@@ -166,7 +168,7 @@ func (p *procedure) compactPrices() {
 func TestMigrationProcedure(t *testing.T) {
 	t.Parallel()
 	kit.MirrorMaker(t) // skips before anything starts
-	p := startProcedure(t)
+	p := startProcedure(t, nil)
 	kafka, strandline := p.kafka, p.strandline
 	fill(kafka)
 	p.compactPrices()
