@@ -57,6 +57,16 @@ func TopicGaps(ctx context.Context, conn *client.Connection, topic string) (mirr
 	return described.Gaps, err
 }
 
+// PermittedGaps is like TopicGaps, but a caller without the right gets no gaps and no error. Release 0.17 needs a right
+// on the cluster.
+func PermittedGaps(ctx context.Context, conn *client.Connection, topic string) (mirror.Gaps, error) {
+	gaps, err := TopicGaps(ctx, conn, topic)
+	if client.IsAuthorizationError(err) {
+		return nil, nil
+	}
+	return gaps, err
+}
+
 // Selection is what a reader asks of a topic.
 type Selection struct {
 	// Ranges has one range for each partition that is read. It may reach beyond the log.

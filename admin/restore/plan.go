@@ -123,7 +123,7 @@ func newPlan(r Request, t *recovery.PastTopic, now present, ownStore bool) *Plan
 		rewritten = rewritten || part.Floor > 0
 		storeLags = storeLags || logStart > max(part.LogStart, part.UploadedEnd)
 	}
-	p.addGaps(now.gaps)
+	p.addGaps(p.findGaps(now))
 	p.warnOfLastWrites()
 	if later > 0 {
 		p.warn("--until now adds %s from later uploads", output.Pluralize(later, "deleted offset"))
@@ -153,6 +153,21 @@ func newPlan(r Request, t *recovery.PastTopic, now present, ownStore bool) *Plan
 		p.warn("the topic has lost no record, so this is only a copy")
 	}
 	return p
+}
+
+// findGaps returns the topic's gaps as the cluster tells them, or else as the store has saved them. If the topic may
+// have others, it counts that as a loss.
+func (p *Plan) findGaps(now present) mirror.Gaps {
+	switch {
+	case now.gapsErr != nil: // the store may lack the latest
+		p.Lost = append(p.Lost, fmt.Sprintf("the broker does not tell whether %s has gaps (%s); try again",
+			p.Topic, client.ExplainError(now.gapsErr)))
+	case now.gaps != nil:
+		return now.gaps
+	case p.topic.SkippedUnknown:
+		p.Lost = append(p.Lost, fmt.Sprintf("the archive may have had gaps in %s: no backup in the store tells", p.Topic))
+	}
+	return mirror.GapsOf(p.topic.Skipped)
 }
 
 // addGaps counts an archive's gaps among the returning offsets as losses. The new topic would look complete.

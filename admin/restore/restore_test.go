@@ -1,17 +1,22 @@
 package restore
 
 import (
+	"context"
 	"errors"
+	"net"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
 
+	"strandline/admin/client"
 	"strandline/broker/mirror"
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 	"strandline/metadata/config"
+	"strandline/metadata/request"
 	"strandline/tiering/history"
 	"strandline/tiering/recovery"
 )
@@ -141,4 +146,50 @@ func TestAGapAmongTheReturningOffsetsIsALoss(t *testing.T) {
 	p.addGaps(mirror.Gaps{{First: 150, Last: 199, Offsets: 50}})
 	require.ErrorContains(t, p.Refusal(), "--accept-loss")
 	require.Contains(t, p.Lost[0], "150 to 199 of partition 0")
+}
+
+func TestGapsComeFromTheClusterOrTheStoreOrCountAsUnknown(t *testing.T) {
+	saved := recovery.PastTopic{
+		Skipped: map[int32]request.SkippedOffsets{0: {Ranges: []request.OffsetRange{{From: 3, To: 9}}}},
+	}
+	stored, told := mirror.GapsOf(saved.Skipped), mirror.Gaps{{First: 20, Last: 29, Offsets: 10}}
+	for name, c := range map[string]struct {
+		topic recovery.PastTopic
+		now   present
+		want  mirror.Gaps
+		lost  string
+	}{
+		"the cluster tells":           {topic: saved, now: present{gaps: told}, want: told},
+		"the mirror has withdrawn it": {topic: saved, now: present{gaps: mirror.Gaps{}}, want: mirror.Gaps{}},
+		"deleted":                     {topic: saved, now: present{deleted: true}, want: stored},
+		"another cluster's store":     {topic: saved, want: stored},
+		"the broker fails":            {topic: saved, now: present{gapsErr: errors.New("busy")}, want: stored, lost: "busy"},
+		"deleted without a backup":    {topic: recovery.PastTopic{SkippedUnknown: true}, lost: "may have had gaps"},
+		"alive without a backup":      {topic: recovery.PastTopic{SkippedUnknown: true}, now: present{gaps: told}, want: told},
+		"an ordinary topic":           {now: present{deleted: true}},
+	} {
+		p := newPlan(Request{}, &c.topic, c.now, true)
+		if c.lost == "" {
+			require.Empty(t, p.Lost, name)
+		} else {
+			require.Len(t, p.Lost, 1, name)
+			require.Contains(t, p.Lost[0], c.lost, name)
+		}
+		require.Equal(t, c.want, p.findGaps(c.now), name)
+	}
+}
+
+func TestABrokerThatDoesNotTellTheGapsStopsARestore(t *testing.T) {
+	kafka, err := kgo.NewClient(kgo.Dialer(func(context.Context, string, string) (net.Conn, error) {
+		return nil, &net.OpError{Op: "dial", Err: errors.New("down")}
+	}))
+	require.NoError(t, err)
+	defer kafka.Close()
+	conn := &client.Connection{Client: kafka, Flags: &client.Flags{}}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel() // as after --timeout
+	p := newPlan(Request{}, &recovery.PastTopic{Name: "t"}, askPresent(ctx, conn, "t"), true)
+	p.Bytes = 1
+	require.ErrorContains(t, p.Refusal(), "--accept-loss")
+	require.Contains(t, p.Lost[0], "does not tell whether t has gaps")
 }

@@ -144,7 +144,9 @@ type present struct {
 	deleted bool
 	// starts and ends lack the partitions whose offsets the cluster does not tell.
 	starts, ends map[int32]cluster.Offset
-	gaps         mirror.Gaps
+	// gaps is nil if the cluster does not tell them. gapsErr is set if it should have.
+	gaps    mirror.Gaps
+	gapsErr error
 }
 
 func (s *Source) readPresent(ctx context.Context, name string, id cluster.TopicID) (present, error) {
@@ -163,16 +165,20 @@ func (s *Source) readPresent(ctx context.Context, name string, id cluster.TopicI
 		return now, err
 	}
 	err = s.client.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
-		// An offline partition must not stop the restore.
-		adm := conn.Admin()
-		now.gaps, _ = consume.TopicGaps(ctx, conn, name)
-		starts, _ := adm.ListStartOffsets(ctx, name)
-		ends, _ := adm.ListEndOffsets(ctx, name)
-		now.starts = answeredOffsets(starts[name])
-		now.ends = answeredOffsets(ends[name])
+		now = askPresent(ctx, conn, name)
 		return nil
 	})
 	return now, err
+}
+
+// askPresent asks about a topic that exists. An offline partition must not stop the restore.
+func askPresent(ctx context.Context, conn *client.Connection, name string) (now present) {
+	now.gaps, now.gapsErr = consume.PermittedGaps(ctx, conn, name)
+	starts, _ := conn.Admin().ListStartOffsets(ctx, name)
+	ends, _ := conn.Admin().ListEndOffsets(ctx, name)
+	now.starts = answeredOffsets(starts[name])
+	now.ends = answeredOffsets(ends[name])
+	return now
 }
 
 func answeredOffsets(listed map[int32]kadm.ListedOffset) map[int32]cluster.Offset {

@@ -1,13 +1,18 @@
 package topic
 
 import (
+	"context"
+	"errors"
+	"net"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"strandline/admin/client"
 	"strandline/admin/group"
 	"strandline/admin/output"
+	"strandline/metadata/config"
 )
 
 func TestWhereATrimCuts(t *testing.T) {
@@ -52,4 +57,29 @@ func TestATrimSaysWhenItCouldNotAskEveryGroup(t *testing.T) {
 	require.Equal(t,
 		[]string{unread, "could not ask every group whether it has read these offsets: ACLs may hide groups from you"},
 		plan.unconsumedRecordWarnings(behind, errGroupsMayBeHidden))
+}
+
+func TestARefusedTrimNamesTheCleanupPolicy(t *testing.T) {
+	refusal := func(policy string) error {
+		return trimRefusal("t", config.EffectiveTopic(config.Layers{Topic: map[string]string{"cleanup.policy": policy}}))
+	}
+	require.ErrorContains(t, refusal("compact"), "with cleanup.policy=compact cannot")
+	require.Regexp(t, "an empty cleanup.policy.*set cleanup.policy=delete.*retention.ms=-1", refusal("").Error())
+	require.NoError(t, refusal("delete"))
+	require.NoError(t, refusal("compact,delete"))
+}
+
+func TestATrimByTimeFailsIfTheBrokerDoesNotTellTheGaps(t *testing.T) {
+	kafka, err := kgo.NewClient(kgo.Dialer(func(context.Context, string, string) (net.Conn, error) {
+		return nil, &net.OpError{Op: "dial", Err: errors.New("down")}
+	}))
+	require.NoError(t, err)
+	defer kafka.Close()
+	conn := &client.Connection{Client: kafka, Flags: &client.Flags{}}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel() // as after --timeout
+	plan := TrimPlan{Topic: "t", Cuts: []PartitionTrim{{Old: 5, New: 5}}}
+	require.NoError(t, plan.endBeforeGaps(ctx, conn), "it deletes nothing")
+	plan.Cuts[0].New = 9
+	require.ErrorContains(t, plan.endBeforeGaps(ctx, conn), "does not tell whether t has gaps")
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -35,7 +36,8 @@ func TestAReadThatMayTouchAGapFails(t *testing.T) {
 	t.Parallel()
 	store := "file://" + t.TempDir()
 	source := start(t, 1)
-	archive := start(t, 3, "remote.store.url="+store, "log.retention.ms=-1", "console.enable=true")
+	archive := start(t, 3, "remote.store.url="+store, "log.retention.ms=-1", "console.enable=true",
+		"remote.recovery.window.ms=3600000")
 	source.CreateTopic("orders", 1, 1, "retention.ms=3153600000000")
 	source.writeOn(1)
 	archive.create(source, "--own-retention")
@@ -99,4 +101,28 @@ func TestAReadThatMayTouchAGapFails(t *testing.T) {
 	check(archive, "--offset 2020-01-09 --until 2020-01-11", 0, 1)
 	archive.run("topic trim orders --before 6 --execute")
 	check(archive, "--until 9", 3, 0)
+
+	// The source adds a partition and trims it while nothing is copied.
+	archive.run("mirror delete old")
+	source.run("topic alter orders --partitions 2")
+	_, stderr, code := source.Node(1).CLI("lost\nlost\nkept\n", "produce", "orders", "--partition", "1")
+	require.Zero(t, code, stderr)
+	source.run("topic trim orders --partition 1 --before 2 --execute")
+	archive.create(source, "--own-retention")
+	const firstOffsets = "0 to 1 of partition 1"
+	kit.Eventually(t, kit.ClusterTimeout, "the added partition has a gap", func() bool {
+		stdout, stderr, code := archive.Node(1).CLI("", "consume", "orders", "--partition", "1", "--exit-at-end")
+		return stdout == "kept\n" && code == 1 && strings.Contains(stderr, firstOffsets)
+	})
+
+	archive.run("mirror delete old")
+	archive.run("tier flush")
+	asOf := time.Now().UTC().Format(time.RFC3339Nano)
+	archive.run("topic delete orders")
+	plan, refusal = archive.exits(
+		1,
+		"topic restore orders --as-of "+asOf+" --to again --execute --set remote.store.url="+store,
+	)
+	require.Contains(t, plan+refusal, "9 to 11 of partition 0")
+	require.Contains(t, plan+refusal, firstOffsets)
 }

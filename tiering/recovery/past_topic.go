@@ -12,6 +12,7 @@ import (
 	"strandline/metadata/access"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
+	"strandline/metadata/request"
 	"strandline/tiering/backup"
 	"strandline/tiering/history"
 	"strandline/tiering/inventory"
@@ -30,6 +31,10 @@ type PastTopic struct {
 	// Deleted says that the store knows of the topic's deletion.
 	Deleted    bool
 	Partitions []history.PastPartition
+	// Skipped holds, by partition, the offsets that a mirror never copied, by the latest snapshot that knows the topic.
+	Skipped map[int32]request.SkippedOffsets
+	// SkippedUnknown says that the topic is an archive's, and that no snapshot knows it.
+	SkippedUnknown bool
 	// ACLs are those of the topic's cluster, by its latest snapshot.
 	ACLs []access.ACL
 	// Restricted says that this cluster had ACLs or an authorizer.
@@ -55,6 +60,7 @@ func ReadPastTopic(ctx context.Context, w manifest.Writer, r history.PastRequest
 		return nil, fmt.Errorf("%s cannot be read as of a time", r.Topic)
 	}
 	found := p.topics[i]
+	skipped := found.Skipped // the plan drops those after its view, but later uploads can return too
 	p.planAttachedTopic(found)
 	saved := p.savedRestriction()
 	t := &PastTopic{
@@ -65,6 +71,9 @@ func ReadPastTopic(ctx context.Context, w manifest.Writer, r history.PastRequest
 		Partitions: make([]history.PastPartition, found.Partitions),
 		ACLs:       saved.acls,
 		Restricted: saved.needsAuthorizer(),
+
+		Skipped:        skipped,
+		SkippedUnknown: config.HasOwnRetention(found.own) && !found.described,
 	}
 	if t.Compacted() && !history.SetsCompact(found.own) {
 		t.Configs[policyKey] = "delete" // an inherited policy never compacts a tiered topic

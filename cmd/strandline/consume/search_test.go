@@ -124,3 +124,18 @@ func TestASearchFailsIfTheRegistryLacksASchema(t *testing.T) {
 	require.NoError(t, err)
 	require.ErrorContains(t, f.finishSearch(t.Context(), nil), "found nothing")
 }
+
+func TestTheWarningOfAnAbsentFieldSaysWhichRecordsLackIt(t *testing.T) {
+	records := []*kgo.Record{{Value: []byte(`{"state":"open"}`)}, {Value: []byte(`{"state":"paid","total":5}`)}}
+	for want, conditions := range map[string][]string{
+		"no searched record has a value in the field sum":                                   {"sum=5"},
+		"no searched record that meets the other conditions has a value in the field total": {"state=open", "total=5"},
+	} {
+		stderr := new(strings.Builder)
+		f := &consumeFlags{Flags: &client.Flags{Stderr: stderr}, search: conditions, searchIn: "field"}
+		require.NoError(t, f.parseSearch(func(string) bool { return true }))
+		_, err := f.keepMatches(t.Context(), records)
+		require.NoError(t, f.finishSearch(t.Context(), err))
+		require.Contains(t, stderr.String(), want)
+	}
+}
