@@ -11,7 +11,10 @@ import (
 
 const methodLogTail = "recovery.log-tail"
 
-var errNoLeader = errors.New("the partition has no leader")
+var (
+	errNoLeader = errors.New("the partition has no leader")
+	errFenced   = errors.New("the replica's broker is fenced")
+)
 
 // TailQuery asks for a LogTail.
 type TailQuery struct {
@@ -31,7 +34,7 @@ type LogTail struct {
 	Checked bool `json:"checked,omitempty"`
 }
 
-// Leaders asks the leaders of partitions about their logs.
+// Leaders asks the leaders of partitions, and their followers, about their logs.
 type Leaders struct {
 	Self  cluster.BrokerID
 	Image func() *image.Image
@@ -74,6 +77,18 @@ func tailOfLeader(
 		}
 	}
 	return tail, err
+}
+
+// FollowerTail implements ServiceConfig.FollowerTail. A forgotten broker counts as an empty log, so that it blocks no
+// recovery. That log is unchecked, because other replicas may have copied its writes.
+func (l Leaders) FollowerTail(ctx context.Context, id cluster.BrokerID, q TailQuery) (LogTail, error) {
+	switch b, registered := l.Image().Broker(id); {
+	case !registered:
+		return LogTail{}, nil
+	case b.Fenced: // calls to a dead machine would use up the time of the other partitions
+		return LogTail{}, errFenced
+	}
+	return l.ask(ctx, id, q)
 }
 
 func (l Leaders) ask(ctx context.Context, id cluster.BrokerID, q TailQuery) (LogTail, error) {
