@@ -188,10 +188,11 @@ func TestStatusNamesTheCommandThatElectsTheLongest(t *testing.T) {
 	c.does("cluster add-voter 2@" + c.Site(2).Controller)
 	c.says(1, "cluster add-voter 2@"+c.Site(2).Controller, "DUPLICATE_VOTER")
 	c.does("cluster remove-voter 1")
-	c.says(1, "cluster remove-voter 1", "VOTER_NOT_FOUND")
+	// Node 1 was the controller, so there is none until node 2 has won an election.
 	c.awaitStatus("node 2 alone votes", func(s report.Cluster) bool {
 		return len(s.Nodes) == 3 && s.Controller == 2 && !s.Nodes[0].Voter
 	})
+	c.says(1, "cluster remove-voter 1", "VOTER_NOT_FOUND")
 }
 
 func TestCheckWaitsForTheConfiguredVoters(t *testing.T) {
