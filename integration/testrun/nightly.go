@@ -63,6 +63,8 @@ var nightlyTests = table{
 		"TestEveryClientCrosses300Steps",
 		// The same wrapper guards every driver. The gate has both S3 drivers and a directory.
 		"TestAttachingOnlyReadsABucket/(gs|azblob)",
+		// The gate has both drivers' own tests and a move through both, and recovers from MinIO in TestEveryDiskIsLost.
+		"TestClouds/TotalLossOn.*",
 		// A drain needs a fourth broker. The gate has a branch's failover, and its missing objects on one broker.
 		"TestABranchMovesToANewBrokerAfterItsObjectsAreGone",
 		// These wait for the backup's own timers. The gate has TestEveryDiskIsLost, and the simulation's TestTotalLoss.
@@ -179,6 +181,8 @@ var nightlyTests = table{
 		"TestTutorial", "TestReadmeReadsFromTheTier",
 		// Kafka's tools. The gate moves replicas and leaders through the same APIs.
 		"TestKafkaToolsMoveReplicasAndLeaders",
+		// The gate has the same steps in the simulation's TestManyBrokers, and real processes in TestRollingUpgrade.
+		"TestManyBrokers",
 		// Six processes under load. The gate has the simulation's TestPlannedOperations.
 		"TestPlannedMovesAreExact", "TestStoppingAllBrokersAtOnceIsExact",
 	},
