@@ -8,10 +8,10 @@ import (
 	"maps"
 	"net/url"
 	"slices"
-	"sync"
 	"time"
 
 	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/internal/peer"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
@@ -58,7 +58,8 @@ type Progress struct {
 type flushRun struct {
 	lastRequest time.Time // guarded by Flusher.mu
 
-	mu      sync.Mutex
+	// mu is held during a step, which waits for brokers and the store. A client's retry can arrive meanwhile.
+	mu      disk.Mutex
 	planned bool
 	open    []Item
 	// uploadsNothing has the topics whose partitions do not count as flushed.
