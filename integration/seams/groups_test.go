@@ -53,6 +53,9 @@ func commitOffsets(w *world) {
 			w.note("%s forgets %s", group, t.Topic)
 			w.both(func(c *cluster) { c.forget(group, t.Topic) })
 		case kind == 1 && len(w.subject.offsets(group)) > 0:
+			if w.deleted != "" {
+				continue // the undelete would return the group's offsets in that topic, which the twin has then lost
+			}
 			w.note("delete the group %s", group)
 			w.both(func(c *cluster) {
 				get(c, func() (kadm.DeleteGroupResponse, error) { return c.DeleteGroup(ctx, group) })
