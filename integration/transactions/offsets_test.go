@@ -218,7 +218,7 @@ func TestOffsetsReadTheSameAfterCompactionFailoverAndRebuild(t *testing.T) {
 	g.Start(1, 2, 3)
 	check("with views rebuilt from compacted logs")
 
-	g.AwaitInSync()
+	g.AwaitInSync(offsetsTopic, "__transaction_state")
 	g.Node(g.Leader(offsetsTopic, 0)).Kill()
 	toCommit(true)
 	toAbort(false)
