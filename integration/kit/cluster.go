@@ -231,12 +231,9 @@ func (c *Cluster) CreateTopic(name string, partitions int32, replication int16, 
 }
 
 // Metadata asks one node about all topics. It returns nil if the node does not
-// answer within two seconds.
+// answer.
 func (c *Cluster) Metadata(id int32) *kmsg.MetadataResponse {
-	return c.metadataWithin(2*time.Second, id)
-}
-
-func (c *Cluster) metadataWithin(limit time.Duration, id int32) *kmsg.MetadataResponse {
+	const limit = ClusterTimeout / 4 // a broker under load on a busy machine may need many seconds
 	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(c.Site(id).Client), kgo.RequestTimeoutOverhead(limit)},
 		c.Login...)...)
 	require.NoError(c.t, err)
@@ -267,8 +264,7 @@ func (c *Cluster) Await(what string, ok func(*kmsg.MetadataResponse) bool) {
 			if !s.awake() || s.set["process.roles"] == "controller" {
 				continue
 			}
-			// A broker under load on a busy machine may need many seconds.
-			m := c.metadataWithin(ClusterTimeout/4, int32(i+1))
+			m := c.Metadata(int32(i + 1))
 			if m == nil {
 				obstacle = fmt.Sprintf("node %d does not answer", i+1)
 				return false

@@ -285,11 +285,12 @@ func TestABranchSkipsOnlyWhatItsSourceHasExpired(t *testing.T) {
 
 	missing := branch.objectsOf(dir, "damaged")[0]
 	require.NoError(t, os.Remove(missing))
-	out, stderr, code := branch.Node(1).CLI("", "consume", "damaged", "--offset", "earliest", "--exit-at-end",
-		"--timeout", "2s")
-	require.Equal(t, 1, code, stderr)
-	require.Empty(t, out)
 	kit.Eventually(t, kit.ClusterTimeout, "the status names the key", func() bool {
+		// On a busy machine, the timeout can pass before the first fetch.
+		out, stderr, code := branch.Node(1).CLI("", "consume", "damaged", "--offset", "earliest", "--exit-at-end",
+			"--timeout", "2s")
+		require.Equal(t, 1, code, stderr)
+		require.Empty(t, out)
 		return strings.Contains(branch.run("tier", "status"), filepath.Base(missing))
 	})
 	branch.awaitRange("damaged", 0, 0, 4)

@@ -197,10 +197,11 @@ func TestAnAttachedClusterRefusesEveryWrite(t *testing.T) {
 	node.MustStart()
 	require.NoError(t, json.NewDecoder(strings.NewReader(view.run("tier", "ls", "orders", "-o", "json"))).Decode(&first))
 	require.NoError(t, os.Remove(filepath.Join(dir, first.Key)))
-	out, stderr, code := node.CLI("", "consume", "orders", "--offset", "earliest", "--timeout", "2s")
-	require.Equal(t, 1, code, stderr)
-	require.Empty(t, out)
 	kit.Eventually(t, kit.ClusterTimeout, "the status names the key", func() bool {
+		// On a busy machine, the timeout can pass before the first fetch.
+		out, stderr, code := node.CLI("", "consume", "orders", "--offset", "earliest", "--timeout", "2s")
+		require.Equal(t, 1, code, stderr)
+		require.Empty(t, out)
 		return strings.Contains(view.run("tier", "status"), first.Key)
 	})
 }
