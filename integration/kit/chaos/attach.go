@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"strandline/admin/tier"
 	"strandline/integration/kit/history"
 	"strandline/tiering/recovery"
 )
@@ -135,7 +137,21 @@ func (r *run) loseAndGoOn(cluster Losable) {
 	next.prepareTransactions()
 	if !next.stuck && next.settle() {
 		next.uploadMore()
+		next.flushTable()
 	}
+}
+
+// flushTable uploads the last records of the compacted topic. Local compaction may have relied on them, and an
+// attachment then takes no newer object until they are in the store.
+func (r *run) flushTable() {
+	r.await("flushing "+frozenTopic, func() error {
+		_, err := tier.Flush(context.Background(), tier.FlushOptions{
+			Topics:  []string{frozenTopic},
+			Timeout: r.plan.RecoveryTimeout,
+			Ask:     func(_ context.Context, path string, into any) error { return r.admin.act(1, path, into) },
+		})
+		return err
+	})
 }
 
 // uploadMore runs the workload through an episode, and until the tier has some of its records.
