@@ -167,7 +167,7 @@ var nightlyTests = table{
 		"TestPlantedBugsAreCaught",
 		// Further seeds of the same plan. TestBuckets and TestQueues keep theirs, because they check
 		// that all seeds together did enough.
-		"TestSeeds/(3|4|5|6|7)",
+		"TestSeeds/(3|4|5|6|7)", "TestLoneBroker/2", "TestMoves/2", "TestCuts/3",
 	},
 	"integration/cluster": {
 		// The gate has the same workload, faults and checker in the simulation's TestSeeds.

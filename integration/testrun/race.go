@@ -22,6 +22,7 @@ var sequential = map[string]string{
 // slower. Each repeats one case for many seeds, calls, bytes or objects, and the other tests of its package run the
 // same goroutines with the detector. make nightly-race gives it to these too.
 var slowWithRace = table{
+	"broker/coordruntime": {"TestScansShowViewAndOverlayAsOne", "TestAcknowledgedPairsSurvivePowerLosses"},
 	"broker/groupcoord": {
 		"TestOffsetsFollowTheModel", "TestThousandsOfMembersAreMissed", "TestRetentionCountsFromTheLastReaderOrCommit",
 		"TestOffsetsOfALongNameGo", "TestThePassTakesManyGroupsAndPartitionsInSteps",
@@ -29,12 +30,15 @@ var slowWithRace = table{
 	"broker/replicas": {
 		"TestSteadyLogsAreSyncedByAge", "TestDamagedDerivedFiles", "TestErrorDuringAMove", "TestPowerLossDuringAMove",
 		"TestSoleReplicasGetOnlyTheSyncsThatOldRecordsLeave", "TestSoleReplicasTakeTurnsOnASlowDisk",
+		"TestDirtiestFirst", "TestPowerLoss", "TestASoleReplicaIsSyncedSoonBesideManyReplicatedLogs",
 	},
 	"broker/storage/keyindex": {"TestKeysAreForgottenOnlyAtCommit"},
 	"broker/storage/locallog": {
 		"TestVerifiedReadReturnsNoFlippedBit", "TestRewriteIsAllOrNothing", "TestPowerLossMidway", "TestEveryFailingCall",
 		"TestSalvageCanBeInterruptedAtEachStep", "TestErrorAtEveryCallOfARewrite", "TestAgainstATwin", "TestWrongEpochFile",
 		"TestRecoveryKeepsSyncedRecordsAfterABadBlock", "TestEveryDamagedByteOfAnIndex", "TestErrorAtEveryCall",
+		"TestCrashesLoseNoListedSegment", "TestLogThatLostItsEnd", "TestSalvageKeepsEverySoundBatch", "TestPowerLoss",
+		"TestBadBlockCostsOnlyItsOffsets", "TestSuffixSurvivesAPowerLossAtEveryCall",
 	},
 	"broker/storage/segment": {
 		"TestRangesAreThoseOfAScan",
@@ -42,16 +46,16 @@ var slowWithRace = table{
 		"TestMaxTimestampBetweenOffsets",
 		"TestTableSearchInFile",
 	},
-	"metadata/node": {
-		"TestNewestBackupStartsLast", "TestRestoredNodesStartInAnyOrder", "TestTimeToFence", "TestFormsInAnyOrder",
-		"TestAStartingNodeGetsNoSnapshot", "TestTheLastVoterLeadsAgainAndItsReplacementsVote", "TestWipedVotersNeverFound",
-		"TestDivergedNodeIsNotElected", "TestVotersThatTheSurvivorNeverKnewDoNotOverruleIt", "TestEveryCallFails",
+	"metadata/state": {
+		"TestTwin", "TestAnExpiredSegmentIsMissedOnlyBelowTheLogStart", "TestPowerLoss", "TestHistoriesDiffer",
+		"TestRestorePowerLoss",
 	},
 	"metadata/store": {"TestEveryCallFails", "TestFullMemTablesLeaveRoomForBlocks", "TestDamagedManifestLeavesNoHole"},
 	"tiering/flush":  {"TestTheSizingExamplesKeepTheirLag"},
 	"tiering/remotelog": {
 		"TestTheBudgetIsSharedAndComesBack", "TestManyReadersWasteNothing", "TestOneReaderKeepsUpWithPlainGets",
-		"TestTheWindowFollowsTheReader", "TestEveryDamagedByteIsFound",
+		"TestTheWindowFollowsTheReader", "TestEveryDamagedByteIsFound", "TestEveryDamagedCachedByteIsFetchedAnew",
+		"TestCompressedObjectsTakeNoMoreGets", "TestDamageToACompressedObjectIsNamedAndForgotten",
 	},
 	"tiering/sweep": {
 		"TestWindowOfABusyPartition", "TestManyDeadSegmentsAreDeletedInBatches", "TestEveryCallMayFail",
@@ -72,6 +76,9 @@ func (r run) sparedByRace(pkg string) []string {
 func inCore(pkg string) bool {
 	if pkg == module+"server/admin" { // it imports none of those libraries
 		return true
+	}
+	if pkg == module+"metadata/node" { // each test starts a quorum, which takes a tenth of the stage with the detector
+		return false
 	}
 	outside := []string{"admin/", "cmd/", "schema/", "server/", "strandlinetest", "tiering/objstore/drivers"}
 	return !slices.ContainsFunc(outside, func(prefix string) bool { return strings.HasPrefix(pkg, module+prefix) })
