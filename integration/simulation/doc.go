@@ -235,7 +235,8 @@
 // TestTotalLoss, such a cluster is lost just after the faults, or when it has been whole for 5 s, or after a clean stop.
 //
 //   - The recovery of a whole cluster has each record, commit and deletion that was acknowledged 1.5 s before the loss.
-//     That stands for 15 s. After a clean stop, it has every acknowledged record.
+//     That stands for 15 s. After a clean stop, it has every acknowledged record. A deletion counts only once the
+//     brokers that crashed have their claims to the store again.
 //
 // # Erasures
 //

@@ -47,6 +47,7 @@ func (r *run) inject(f Fault) {
 func (r *run) start(node int32) {
 	if s := r.state[node]; !s.up && !s.diskFailed && !s.diskFull {
 		s.up = true
+		s.started = time.Now()
 		r.history.Addf(history.Note, "fault: start node %d", node)
 		r.cluster.Start(node, len(r.nodes) == 1)
 	}

@@ -17,6 +17,9 @@ const (
 	journalLag = journalInterval * 3 / 2
 	// journalCatchUp is the time after the last fault within which the journal must keep that promise again.
 	journalCatchUp = 5 * time.Second
+	// claimWait is the time after a start within which a crashed broker holds its claim again, and the others know that.
+	// No broker writes a manifest unless most of them hold their claims.
+	claimWait = 10 * time.Second
 )
 
 // hasJournal is true for half of the seeds, and for half of those with a lone broker.
@@ -45,10 +48,14 @@ func (p Plan) ending() ending {
 	return []ending{lostInCalm, lostInCalm, lostAfterFaults, stoppedInTurn, stoppedTogether, lostAfterFaults, lostInCalm}[p.Seed%7]
 }
 
-// awaitCalm lets the journal catch up, if the plan's ending needs that.
+// awaitCalm lets the journal catch up, if the plan's ending needs that. Every third seed also waits for the claims.
 func (r *run) awaitCalm(rng *rand.Rand) {
+	calm := journalCatchUp
+	if r.plan.Seed%3 == 0 {
+		calm = claimWait + journalLag
+	}
 	if r.plan.ending() != lostAfterFaults && r.settle() {
-		time.Sleep(journalCatchUp + upTo(rng, journalInterval))
+		time.Sleep(calm + upTo(rng, journalInterval))
 	}
 }
 
@@ -85,7 +92,11 @@ func (r *run) end(stored []history.Event) []history.Event {
 }
 
 func (r *run) promise(until time.Time) {
+	mayAwaitClaim := func(node int32) bool { return time.Since(r.state[node].started) < claimWait+journalLag }
 	for _, t := range r.plan.topics() {
+		if slices.ContainsFunc(r.nodes, mayAwaitClaim) {
+			r.history.Add(history.Event{Kind: history.ClaimsAwaited, Partition: t.name})
+		}
 		r.history.Add(history.Event{Kind: history.Journaled, Partition: t.name, Asked: until})
 	}
 }

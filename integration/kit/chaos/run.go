@@ -59,6 +59,7 @@ type nodeState struct {
 	up, frozen, diskFailed, diskFull, diskHung bool
 	// stopping is set while an orderly stop runs beside the episode.
 	stopping bool
+	started  time.Time
 	// directory is the id under which the node last voted, and wiped the one that it lost.
 	directory, wiped [16]byte
 }

@@ -174,6 +174,8 @@ const (
 	Stored Kind = "stored"
 	// Journaled: the cluster is lost or begins to stop. The journal must have all that is acknowledged before Asked.
 	Journaled Kind = "journaled"
+	// ClaimsAwaited: at Journaled, brokers may still wait for their claims to the store. No manifest is written meanwhile.
+	ClaimsAwaited Kind = "claims-awaited"
 	// Recovered: after a recovery from the store, the log is [Offset, End) and a consumer reads Records.
 	Recovered Kind = "recovered"
 	// LeaderShorter: after a power loss, the leader's files ended at Offset and a follower's at End. Text is the topic.

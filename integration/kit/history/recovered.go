@@ -73,8 +73,9 @@ func (c *checker) checkJournal() {
 	until := promise.Asked
 	// A cluster that is stopping may lack the replicas to commit a marker.
 	commitsUntil := slices.MinFunc([]time.Time{until, promise.At}, time.Time.Compare).Add(-markerDelay)
+	writesManifests := len(c.of(ClaimsAwaited)) == 0 // only a manifest saves a deletion
 	for _, e := range c.of(Deleted) {
-		if e.At.Before(until) && e.At.Before(promise.At.Add(-trimDelay)) && got.Offset < e.Offset {
+		if writesManifests && e.At.Before(until) && e.At.Before(promise.At.Add(-trimDelay)) && got.Offset < e.Offset {
 			c.fail(StaysDeleted, "the recovered log starts at %d, but records below %d were deleted", got.Offset, e.Offset)
 		}
 	}
