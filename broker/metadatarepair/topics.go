@@ -35,6 +35,8 @@ func (r *Repairer) planTopics() *repairPlan {
 		p.local[tp.Topic] = true
 	}
 	for _, t := range checkpointOf(r.cfg.Metadata.Image(), r.self()).Topics {
+		// A topic with a folder stays, also if a newer checkpoint lacks it. An interrupted repair may have restored it
+		// from that folder. So a topic comes back if the broker stopped between its deletion and its folders' removal.
 		if !r.checkpointIsNewer() || p.local[t.ID.TopicID] {
 			p.topics[t.Name] = &t
 		}
