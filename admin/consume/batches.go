@@ -96,6 +96,7 @@ func readFromLeader(ranges []Range, fetch fetchFunc, visit BatchVisitor) (failed
 			parts = append(parts, FetchPartition{Partition: r.Partition, Offset: r.From, BytesMax: batchFetchBytes})
 		}
 		answers, err := fetch(parts)
+		// Either the request has failed, or the fetchFunc has ended the reading.
 		if len(answers) == 0 {
 			return cmp.Or(err, failed)
 		}

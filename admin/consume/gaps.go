@@ -42,12 +42,14 @@ func TopicGaps(ctx context.Context, conn *client.Connection, topic string) (mirr
 	query := "?topic=" + url.QueryEscape(topic)
 	var traits map[string]report.TopicTraits
 	err := conn.GetStatus(ctx, report.TraitsPath+query, &traits)
-	if err != nil && !errors.Is(err, client.ErrStatusUnsupported) { // a long connection can outlast its seed brokers
+	// GetStatus asks only the seed brokers, and a long-lived connection can outlast them.
+	if err != nil && !errors.Is(err, client.ErrStatusUnsupported) {
 		err = client.GetStatusFrom(ctx, conn, report.TraitsPath+query, &traits)
 	}
 	if errors.Is(err, client.ErrStatusUnsupported) {
 		return nil, nil
 	}
+	// From release 0.18 on, a broker never sends nil for an archive's gaps.
 	if t := traits[topic]; err != nil || t.Gaps != nil || !t.OwnRetention {
 		return t.Gaps, err
 	}
@@ -101,7 +103,7 @@ func GapsIn(gaps mirror.Gaps, ranges []Range) mirror.Gaps {
 	})
 }
 
-// dateGaps reads the records around each gap. What it cannot read leaves a gap undated, so that it may have any time.
+// dateGaps reads the records around each gap. A gap whose neighbours it cannot read may have had any time.
 func dateGaps(
 	ctx context.Context, conn *client.Connection, topic string, gaps mirror.Gaps, starts kadm.ListedOffsets,
 ) map[mirror.Gap]gapTimes {
@@ -121,6 +123,7 @@ func dateGaps(
 	stamps := readTimestamps(ctx, conn, t, sides)
 	dated := map[mirror.Gap]gapTimes{}
 	for i, g := range gaps {
+		// Each gap has two sides, and gapTimes wants the nearest record first.
 		slices.Reverse(stamps[2*i])
 		dated[g] = gapTimes{before: stamps[2*i], after: stamps[2*i+1]}
 	}

@@ -20,6 +20,7 @@ import (
 func (s Survey) OtherKeys(
 	ctx context.Context, ranges []Range, known OtherTimes, probe keyhash.Probe,
 ) (_ OtherTimes, left report.StoredRemainder) {
+	// A broker refuses so many hashes. An empty probe rules nothing out, but still gets the sizes.
 	if len(probe.Hashes) > report.OtherKeysHashesMax {
 		probe = keyhash.Probe{}
 	}

@@ -53,6 +53,8 @@ func (p *Packer) firstWanted(partition int32, offset int64) int64 {
 func (p *Packer) appendPacked(dst []byte, partition int32, batches []byte) []byte {
 	asked, _ := p.positions.Load(partition)
 	position, _ := asked.(int64)
+	// next is the offset after the batches so far. No jump follows a batch that is passed on as it is, because its
+	// offsets are unknown.
 	next, mayJump := position, true
 	for len(batches) >= recordbatch.PrefixBytes {
 		size := recordbatch.PrefixBytes + int(binary.BigEndian.Uint32(batches[lengthAt:])) // in every format
@@ -68,6 +70,7 @@ func (p *Packer) appendPacked(dst []byte, partition int32, batches []byte) []byt
 		default:
 			from, content := max(next, int64(b.BaseOffset())), b
 			next = max(next, int64(b.NextOffset()))
+			// A batch without a wanted offset only moves the client on.
 			if p.firstWanted(partition, from) >= next {
 				content = nil
 			}
@@ -75,6 +78,7 @@ func (p *Packer) appendPacked(dst []byte, partition int32, batches []byte) []byt
 		}
 		batches = batches[size:]
 	}
+	// A jump needs a whole batch before it. It replaces the cut-off batch with which a response may end.
 	if target := p.firstWanted(partition, next); mayJump && next > position && target > next {
 		// Without an epoch, the client does not take the jump for a truncation.
 		return appendParcel(dst, kmsg.RecordBatch{FirstOffset: target - 1, PartitionLeaderEpoch: -1}, target, nil)
@@ -117,7 +121,8 @@ func appendParcel(dst []byte, header kmsg.RecordBatch, from int64, content []byt
 	return dst
 }
 
-// isParcel takes a record that has come through a Packer. Neither markers nor the old formats have headers.
+// isParcel tells parcels from the other records that come through a Packer. Those are markers and records of the old
+// formats, which have no headers.
 func isParcel(r *kgo.Record) bool { return len(r.Headers) > 0 && !r.Attrs.IsControl() }
 
 // IsJump reports whether a record that has come through a Packer stands for offsets that are not wanted.
@@ -161,6 +166,7 @@ func (u *Unpacker) Records(parcel *kgo.Record, end int64, mayExpand func() bool)
 		u.startBatch(parcel, b)
 		defer func() { u.record, u.headers = kgo.Record{}, nil }() // they would keep a whole response in memory
 		for v, err := range u.decoder.Views(b) {
+			// An error before the first record may only mean that the batch exceeds BytesMax, so it is not yielded yet.
 			if (err != nil && !opened) || !take(v, err) {
 				break
 			}

@@ -35,7 +35,8 @@ type packingConn struct {
 	mu sync.Mutex
 	// fetches has the version of each unanswered Fetch, by correlation id.
 	fetches map[int32]int16
-	// fetching is set from the first Fetch on. The client gives those a connection of their own, and ends its login first.
+	// fetching is set from the first Fetch on. The client gives its Fetches a connection of their own, and ends its login
+	// before the first.
 	fetching bool
 
 	// Only Read uses these. unread is the rest of the response in buffer.
@@ -140,6 +141,7 @@ func (c *packingConn) pack(frame []byte) []byte {
 	if !isFetch || response.ReadFrom(r.Src) != nil {
 		return frame
 	}
+	// The batches lie in the frame, so they are packed into another buffer before the frame is overwritten.
 	scratch := responseBuffers.Get().(*[]byte)
 	defer responseBuffers.Put(scratch)
 	packed := slices.Grow((*scratch)[:0], withParcels(len(frame)))

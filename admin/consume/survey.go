@@ -128,6 +128,7 @@ func (s Survey) Read(ctx context.Context, ranges []Range, visit BatchVisitor) er
 		func(ctx context.Context, conn *client.Connection, t kadm.TopicDetail, some []Range) (stepResult, error) {
 			began := time.Now()
 			result, err := readStep(ctx, conn, t, some, budget, visit)
+			// The next Fetch asks for half as much as has arrived, or for twice as much if that came quickly.
 			budget = result.bytes / 2
 			if time.Since(began) < s.Flags.WaitNoticeDelay()/4 {
 				budget = result.bytes * 2

@@ -26,7 +26,8 @@ type Request struct {
 	Records []report.RecordID
 	// Force allows the erasure of a partition's last record.
 	Force bool
-	// Limited says that --timeout also bounds the wait for the proof, and for a rewrite that stalls.
+	// Limited says that the user has given --timeout. It then also bounds the wait for the proof, and for a rewrite that
+	// stalls.
 	Limited bool
 	// Progress, if set, gets the objects and bytes that are rewritten so far, and the size of all that may be.
 	Progress func(objects, bytes, totalBytes int64)
@@ -107,7 +108,7 @@ func Run(ctx context.Context, c *client.Flags, r Request) (Proof, error) {
 	return Proof{At: time.Now(), Outcome: s.outcome}, nil
 }
 
-// open asks whether the topic allows an erasure, and sorts the records.
+// open asks whether the topic allows an erasure, and sorts the records. changes is erasure.Request.Changes.
 func open(ctx context.Context, c *client.Flags, r Request, changes bool) (*session, error) {
 	s := &session{Flags: c, request: r}
 	s.act = s.actOverKafka
@@ -153,6 +154,7 @@ func (s *session) checkLogEnds(ctx context.Context) (warning string, _ error) {
 // plan returns the objects that hold some records, and the state of each partition.
 func (s *session) plan(ctx context.Context, records [][]erasure.Record) ([]erasure.PartitionPlan, error) {
 	all := make([]erasure.PartitionPlan, len(s.records))
+	// A long list takes several requests. An empty one takes one too, for the state of the partitions.
 	for rest, first := slices.Concat(records...), true; first || len(rest) > 0; first = false {
 		r := erasure.Request{Records: rest[:min(len(rest), recordsPerRequest)]}
 		rest = rest[len(r.Records):]

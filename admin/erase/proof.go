@@ -14,7 +14,7 @@ import (
 	"strandline/tiering/erasure"
 )
 
-// Each flush makes small objects. So a wait repeats one after half its length so far, within these bounds.
+// Each flush makes small objects. So a wait flushes again after half of its length so far, within these bounds.
 const flushIntervalMin, flushIntervalMax = 2 * time.Second, 10 * time.Minute
 
 // prover waits until no old bytes remain below each partition's floor and log start (erasure E2).
@@ -23,7 +23,7 @@ type prover struct {
 	below []cluster.Offset
 	// began and flushed say when the present wait began, and when it last flushed.
 	began, flushed time.Time
-	// gap says what that flush has left out, as the end of a sentence.
+	// gap says what the last flush has left out, as the end of a sentence.
 	gap string
 }
 
@@ -43,7 +43,7 @@ func (s *session) prove(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	// The brokers come first. While one has the records, it could write them into the journal after that was listed.
+	// The brokers come first. A broker that still has the records could write them into the journal after the listing.
 	if err := p.awaitBrokers(ctx); err != nil {
 		return err
 	}
@@ -71,6 +71,7 @@ func (p *prover) flushIfDue(ctx context.Context, topics ...string) error {
 	}
 	p.flushed, p.gap = time.Now(), ""
 	for _, gap := range flushed.NotCovered {
+		// A flush of all topics also names the topics that are never uploaded. The journal leaves those out.
 		if gap.Partition >= 0 || len(topics) > 0 {
 			p.gap = fmt.Sprintf("; a flush leaves out topic %s: %s", gap.Topic, gap.Reason)
 		}
@@ -83,7 +84,7 @@ func (p *prover) awaitBrokers(ctx context.Context) error {
 	if slices.Max(p.below) == 0 {
 		return nil // no record has ever left this topic
 	}
-	p.began, p.flushed = time.Now(), time.Now()
+	p.began, p.flushed = time.Now(), time.Now() // prove has just flushed
 	fewest := math.MaxInt
 	return p.await(ctx, func() (look, error) {
 		l := look{patient: true}
@@ -163,7 +164,8 @@ func keyBefore(key string) string {
 	return key[:len(key)-size]
 }
 
-// dropDeleted removes the sorted keys that a listing covers and does not have. It also returns the first that it has.
+// dropDeleted removes the sorted keys that a listing covers and does not have. It also returns the first of the keys'
+// objects that the listing still has.
 func dropDeleted(keys []string, listing erasure.Listing) (left []string, first erasure.Leftover) {
 	covered := len(keys)
 	if listing.Through != "" {

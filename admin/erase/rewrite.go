@@ -72,7 +72,7 @@ func (s *session) findTrimmedSegments(ctx context.Context, plan []erasure.Partit
 }
 
 // needsHigherFloor reports whether a replica may keep trimmed records that no object has, as after a trim in the active
-// segment. It keeps that segment until the floor passes the segment's start.
+// segment. The replica keeps that segment until the floor passes the segment's start.
 func needsHigherFloor(partition int32, part erasure.PartitionPlan, copies []erasure.Copy) bool {
 	return part.LogStart > 0 && part.Floor <= part.LogStart && slices.ContainsFunc(copies, func(c erasure.Copy) bool {
 		_, has := c.Segments[partition]
@@ -133,6 +133,7 @@ func (r *partitionRewrite) advance(ctx context.Context) (look, error) {
 		r.leader = cluster.NoBroker
 		return l, r.noteFailure(ctx, now.Failure)
 	}
+	// The job is complete. Next may lie before its last records, as when those were below the log start.
 	r.left.Records = erasure.From(r.left.Records, r.sent)
 	l.progressed = true
 	if len(r.left.Records) == 0 {

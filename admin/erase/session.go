@@ -32,7 +32,7 @@ type session struct {
 	act     func(ctx context.Context, broker cluster.BrokerID, path string, body, result any) error
 	request Request
 	topicID cluster.TopicID
-	// hasNamesake is that of erasure.Plan.
+	// hasNamesake is erasure.Plan.HasNamesake.
 	hasNamesake bool
 	// records has the records of each partition, by offset.
 	records [][]erasure.Record

@@ -30,6 +30,7 @@ func parseJSONOffsets(text string) ([]offsetsFileEntry, error) {
 		var value any
 		if err := in.Decode(&value); err != nil {
 			at := len(text) - len(rest)
+			// Parsing the rest again gives the position of a syntax error from the start of this value.
 			if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal([]byte(rest), new(any))); ok &&
 				errors.As(err, new(*json.SyntaxError)) {
 				at += max(int(syntax.Offset)-1, 0)

@@ -29,7 +29,7 @@ type OtherKeysQuery struct {
 
 // OtherKeys is one page of the answer to an OtherKeysQuery.
 type OtherKeys struct {
-	// Skip has such offsets, in rising order for each partition. They can reach beyond the query's ranges.
+	// Skip has offsets without those keys, in rising order for each partition. They can reach beyond the query's ranges.
 	Skip []OffsetRange `json:"skip"`
 	// Rest has the ranges for the next query, which this page has not looked at.
 	Rest []OffsetRange `json:"rest"`

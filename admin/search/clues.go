@@ -57,15 +57,16 @@ func (c *Condition) ruleOut(document []byte) bool {
 	k := &c.clues
 	var lacksClue bool
 	switch {
-	case c.fitted || c.misfit == oddOperand: // only a match can tell more
+	case c.fitted || c.misfit == oddOperand: // only a match can change the verdict now
 		lacksClue = (k.operands != nil && !slices.ContainsFunc(k.operands, has)) || slices.ContainsFunc(k.names, lacks)
-	case c.read: // so can any document in which the path begins
+	case c.read: // any document with the path's first name can change it
 		lacksClue = len(k.names) > 0 && strings.HasPrefix(c.Path, string(k.names[0])) && lacks(k.names[0])
 	}
 	return lacksClue && lacks(k.escape) && looksLikeObject(document)
 }
 
-// looksLikeObject tells a JSON object from other formats and from most cut ones, which must be parsed for their doubt.
+// looksLikeObject tells a JSON object from other formats, and from most objects that are cut off. Those must be parsed,
+// so that the search notes its doubt.
 func looksLikeObject(document []byte) bool {
 	rest, opens := bytes.CutPrefix(bytes.TrimSpace(document), []byte("{"))
 	rest = bytes.TrimSpace(rest)

@@ -17,7 +17,8 @@ const (
 	noDoubt gravity = iota
 	// binaryValue spoils an empty result. It gets no warning, because the bytes are usually what the user means.
 	binaryValue
-	// unread spoils an empty result, and gets a warning. A match shows that such a search can find its text.
+	// unread spoils an empty result, and gets a warning. It spoils no other, because a match shows that the search can
+	// find its text.
 	unread
 	// undecoded spoils any result, because the search relies on schemas.
 	undecoded
@@ -35,7 +36,8 @@ type reading struct {
 // gravityOf judges a record that the term has just failed to match.
 func (s *Search) gravityOf(t *term, key, value []byte) gravity {
 	blindToKey := s.current.keyUndecoded && t.isBlindTo(key)
-	hasSchemaID := s.current.valueErr != nil && !slices.Contains(integerBytes, len(value)) // and is no integer
+	// An integer that begins with a zero byte only looks like a value with a schema id.
+	hasSchemaID := s.current.valueErr != nil && !slices.Contains(integerBytes, len(value))
 	switch {
 	case blindToKey && (s.place == "exact" || s.place == "keyfield"):
 		return unreadKey

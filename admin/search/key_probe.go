@@ -21,7 +21,7 @@ func KeyProbe(texts []string) (probe keyhash.Probe) {
 			add(spelled)
 		}
 		switch {
-		case keyhash.IsHex([]byte(text)): // it names bytes, so no binary key leaves it in doubt
+		case keyhash.IsHex([]byte(text)): // the text names bytes, so the search stops at no binary key
 			probe.Classes |= keyhash.Encoded
 		case strings.Contains(text, `\`) || !utf8.ValidString(text):
 			probe.Classes |= keyhash.Binary | keyhash.Escapable

@@ -13,7 +13,7 @@ import (
 type Keys struct {
 	byForm    map[string][]string // the texts that a key may match if it has a form
 	hasEscape bool
-	// blindest is the text that the most binary keys may stand for. Its doubts are those of the set.
+	// blindest is the text that the most binary keys may stand for. So the set doubts a record only if this text does.
 	blindest term
 	// OnMatch, if set, is called for each text that matches a record's key, on the goroutine of that Search.
 	OnMatch func(text string, as Readings)

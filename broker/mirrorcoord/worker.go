@@ -119,7 +119,7 @@ func (w *worker) runRound(ctx context.Context, full bool) *round {
 	if ctx.Err() != nil {
 		return r
 	}
-	if r.needsFullRound { // also after a promotion's round, or the next one would drop the problem from the status
+	if r.needsFullRound { // also after a promotion's round, or the next round would drop the problem from the status
 		w.cleanAt = time.Time{}
 	} else if full {
 		w.cleanAt = time.Now()

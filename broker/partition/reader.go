@@ -179,6 +179,7 @@ func (rd *reader) ReadRemote(ctx context.Context, req ReadRequest) (ReadResult, 
 		}
 		bound := b.visibleEnd(req.Replica, req.ReadCommitted)
 		leavesTier := rd.firstLocalReadOffset()
+		// A reader may ask for an offset beyond its stop, so LocalFrom below always leaves it that one offset.
 		if req.StopsAt > 0 {
 			leavesTier = min(leavesTier, req.StopsAt)
 		}

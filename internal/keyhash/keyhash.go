@@ -63,6 +63,7 @@ func Of(key []byte) (hash uint64, classes Classes) {
 			classes |= Encoded
 		}
 	}
+	// The spelled bytes may be hex again. A text and the key that it spells must still end at the same hash.
 	for IsHex(key) {
 		key, _ = hex.AppendDecode(nil, appendWithoutSpace(nil, key))
 	}
@@ -119,6 +120,7 @@ func isPrintableASCII(b []byte) bool {
 	return true
 }
 
+// isBinary is the rule of FORMAT.md for the class Binary.
 func isBinary(b []byte) bool {
 	for _, c := range b {
 		if c < ' ' && !isSpace(c) && c != '\x1b' {
@@ -135,5 +137,6 @@ func maySpellHex(payload []byte) bool {
 			return true
 		}
 	}
+	// In JSON, a digit or a space may be written as an escape.
 	return bytes.Contains(payload, []byte(`\u00`))
 }

@@ -38,6 +38,7 @@ func (s SkippedOffsets) With(more ...OffsetRange) SkippedOffsets {
 	slices.SortFunc(all, func(a, b OffsetRange) int { return cmp.Compare(a.From, b.From) })
 	s.Ranges = nil
 	for _, r := range all {
+		// The part of r below EarlierEnd is cut off below, so the earlier offsets must reach down to its start.
 		if r.From < r.To { // a recovery can put the log's end before the earlier gaps
 			s.EarlierFrom = min(s.EarlierFrom, r.From)
 		}

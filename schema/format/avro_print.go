@@ -38,6 +38,7 @@ func (p *avroPrinter) read(n int64) []byte {
 
 func (p *avroPrinter) readLong() int64 {
 	v, n := binary.Varint(p.rest)
+	// A number with needless zero bytes is left to the library.
 	padded := n > 1 && p.rest[n-1] == 0
 	p.giveUpIf(padded)
 	p.rest = p.rest[n:]
@@ -100,7 +101,7 @@ func (p *avroPrinter) printName(name string) {
 
 // printNative prints a number or bytes, given in the form that the library decodes them to.
 func (p *avroPrinter) printNative(n *avro.SchemaNode, native any) {
-	value, _ := avroToJSON(nil, n, native) // only text and what has members can fail, or needs a budget
+	value, _ := avroToJSON(nil, n, native) // a number or bytes cannot fail, and need no budget
 	p.out = appendJSON(p.out, value, false)
 }
 
@@ -140,7 +141,7 @@ func (p *avroPrinter) eachItem(readItem func()) {
 		if count == 0 {
 			return
 		}
-		p.giveUpIf(count < 0) // the block has a size
+		p.giveUpIf(count < 0) // a negative count is followed by the block's size
 		for ; count > 0 && !p.gaveUp; count-- {
 			before := len(p.rest)
 			readItem()

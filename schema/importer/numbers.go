@@ -31,6 +31,7 @@ func (w *Writer) numberFor(ctx context.Context, v sourceVersion, after, latest i
 		return 0, err
 	}
 	highest := slices.Max(append(taken, 0))
+	// A version keeps its own number if that is free, unless the target's numbers have run ahead of the source's.
 	if fillsGap := wanted == v.Version && highest <= latest && !slices.Contains(taken, wanted); fillsGap {
 		return wanted, nil
 	}

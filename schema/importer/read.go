@@ -81,7 +81,7 @@ type Reader struct {
 
 	known map[string]map[int]sourceVersion // by subject and version number
 	bytes atomic.Int64                     // the size of the versions in the current Read
-	// A known version is read again once in turns Reads. reads counts them.
+	// reads counts the calls of Read. Each known version is read again by one in every turns of them.
 	reads, turns int
 }
 
@@ -140,7 +140,7 @@ func (r *Reader) Read(ctx context.Context, source *sr.Client) (Contents, error) 
 
 // readVersions brings a subject's known versions up to date. Version numbers are used again after a
 // permanent deletion, so it reads from the latest version down to one that it knows with the same id.
-// A schema may get its old id and number back while earlier ones differ, so it reads those again in turns.
+// A schema may get its old id and number back while earlier versions differ, so those are read again in turns.
 //
 // What the source deletes during the read is left out. Otherwise a registry in which subjects come and go would
 // never be copied.

@@ -34,7 +34,8 @@ type Writer struct {
 	Target   *sr.Client
 	Notef    func(format string, args ...any) // gets each refusal and warning
 	Progress func()                           // is called after each version that is copied or compared
-	// Renumber gives a version a higher number if the target has another id under its own. Otherwise it is refused.
+	// Renumber gives a version a higher number if the target has another id under its number. Without Renumber,
+	// the target refuses such a version.
 	Renumber bool
 
 	result   Result
@@ -182,8 +183,8 @@ func (w *Writer) writeSettings(ctx context.Context, from Contents) error {
 	return nil
 }
 
-// copy registers a version under a number, unless the target has it. A soft-deleted one there does not count for a live
-// one, which the source has registered again.
+// copy registers a version under a number, unless the target has it. A soft-deleted version in the target does not
+// stand for a live one, because the source has then registered it again.
 func (w *Writer) copy(ctx context.Context, v sourceVersion, number int) error {
 	// Drop schema metadata, which does not affect decoding. Send a schema with a rule set unchanged: rules can change the
 	// meaning of records, so a registry that does not support them must reject it.

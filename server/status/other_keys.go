@@ -69,6 +69,7 @@ func (r *Reporter) otherKeys(ctx context.Context, q Query) (report.OtherKeys, er
 	}
 	answer, err := page.build(ctx)
 	if config.EffectiveTopic(config.Layers{Topic: q.topic.Configs}).CleanupPolicy.Compact() {
+		// A compacted topic gets no key index, so the caller must not advise one.
 		answer.UnindexedBytes = 0
 	}
 	return answer, err
@@ -81,7 +82,7 @@ type otherKeysPage struct {
 	query   report.OtherKeysQuery
 	slots   *semaphore.Weighted
 
-	// Lookups begin until beginning ends, and are given up when reading ends.
+	// No lookup starts after the context beginning has ended. Running ones are given up when the context reading ends.
 	beginning, reading context.Context
 
 	lookups      sync.WaitGroup
@@ -160,7 +161,8 @@ func (p *otherKeysPage) full() bool {
 		(p.objects > 0 && p.beginning.Err() != nil)
 }
 
-// segmentsOf returns the objects of a range in the query's direction. Of very many it returns more than a page takes.
+// segmentsOf returns the objects of a range in the query's direction. Of very many, it returns the first ones in that
+// direction. They are one more than a page takes, so that searchRange sees that a rest remains.
 func (p *otherKeysPage) segmentsOf(r report.OffsetRange) (segments []catalog.Segment, _ error) {
 	tp := cluster.TopicPartition{Topic: p.query.Topic, Partition: r.Partition}
 	from := cluster.Offset(r.From)
@@ -202,6 +204,7 @@ func (p *otherKeysPage) beginLookup(o *searchedObject, found *atomic.Bool) bool 
 		return false
 	}
 	slots := min(1+lookup.Bytes()/keyLookupSlotBytes, keyLookupSlotsMax)
+	// Acquire fails once beginning has ended, even if slots are free. A page must still get its first object.
 	if !p.slots.TryAcquire(slots) && p.slots.Acquire(p.beginning, slots) != nil {
 		p.failed.Store(true)
 		return false
@@ -225,6 +228,7 @@ func (p *otherKeysPage) beginLookup(o *searchedObject, found *atomic.Bool) bool 
 // addTo adds the offsets that the object rules out to an answer, and the size of the others within r.
 func (o *searchedObject) addTo(answer *report.OtherKeys, r report.OffsetRange) {
 	from, offsets := o.Base, int64(0)
+	// The empty range at the end yields the skip after the last offsets that may have the keys.
 	for _, kept := range append(o.mayHave, segmentobject.OffsetRange{From: o.End, End: o.End}) {
 		if from < kept.From {
 			skip := report.OffsetRange{Partition: r.Partition, From: int64(from), End: int64(kept.From)}

@@ -178,7 +178,7 @@ func (t Topic) ArchiveGaps(ctx context.Context, hole rules.Gap) (gaps rules.Gaps
 	offsets := consume.Range{Partition: hole.Partition, From: hole.Offset, End: hole.Resume}
 	for _, g := range consume.GapsIn(all, []consume.Range{offsets}) {
 		gap := rules.Gap{Cause: rules.NotCopied, Partition: g.Partition, Offset: int64(g.First), Resume: int64(g.Last) + 1}
-		if g.Offsets < gap.Resume-gap.Offset { // it stands for several, with records between them
+		if g.Offsets < gap.Resume-gap.Offset { // g sums up several gaps, with records between them
 			gap.Offset, gap.Resume = max(gap.Offset, hole.Offset), min(gap.Resume, hole.Resume)
 		}
 		gaps = append(gaps, gap)

@@ -17,7 +17,7 @@ import (
 var errErasedAndTrimmed = errors.New("the source's copy of the object may lack trimmed records besides the erased ones")
 
 // followErasure makes a branch or a frozen partition list what the source's erasures have made of a missed object (A6).
-// If the list stays, the reader reports the object as missing, and a later read tries again.
+// If there is no such copy, the reader reports the object as missing, and a later read tries again.
 func (f *Follower) followErasure(ctx context.Context, tp cluster.TopicPartition, missedEnd cluster.Offset) {
 	err := f.withRetries(ctx, func(ctx context.Context) error { return f.adoptErasure(ctx, tp, missedEnd) })
 	if t, exists := f.cfg.Metadata.Image().TopicByID(tp.Topic); exists && err != nil && f.ctx.Err() == nil {
@@ -41,6 +41,7 @@ func (f *Follower) adoptErasure(ctx context.Context, tp cluster.TopicPartition, 
 	if err != nil || m == nil || m.Deleted {
 		return err
 	}
+	// ReadView skips the runs that it is given, so it reads only the run with our offsets.
 	hasOurs := func(run manifest.RunRef) bool { return run.Base < ours.End && ours.End <= run.End }
 	view, err := history.ReadView(ctx, f.writer(), m, slices.DeleteFunc(slices.Clone(m.Runs), hasOurs)...)
 	if err != nil {

@@ -131,6 +131,7 @@ func (f *Follower) updateGaps(ctx context.Context, img *image.Image, s source) (
 		}
 		changed := map[int32]request.SkippedOffsets{}
 		for n := range int32(len(t.Partitions)) {
+			// The controller stores what With returns, so only that form compares as equal.
 			theirs := saved.Skipped[n].With()
 			if !reflect.DeepEqual(theirs, img.SkippedOffsets(cluster.TopicPartition{Topic: t.ID, Partition: n})) {
 				changed[n] = theirs

@@ -19,7 +19,8 @@ type eraseFilter struct {
 	erased, dropped int64
 }
 
-// nextSuspect returns the first offset from the given one on whose record must go, if it exists.
+// nextSuspect returns the first offset, from the given one on, that is named or lies below the log start. The object
+// may have no record there.
 func (f *eraseFilter) nextSuspect(from cluster.Offset) (cluster.Offset, bool) {
 	if from < f.logStart {
 		return from, true
@@ -54,6 +55,7 @@ func (f *eraseFilter) changes(b recordbatch.Batch) (changes bool, _ error) {
 		}
 		changes = changes || f.drops(r.Offset)
 	}
+	// A marker stays, even below the log start.
 	return changes && !b.IsControl(), nil
 }
 

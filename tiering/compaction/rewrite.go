@@ -40,7 +40,8 @@ type rewrite struct {
 	span   request.SegmentSpan // id, offsets and key of the output object
 	filter recordFilter
 	forget *keyindex.KeyRemoval
-	// configuredClass gives the output remote.store.storage.class, which does not suit objects that are soon replaced.
+	// configuredClass gives the output remote.store.storage.class. Only an erasure sets it, because that class does not
+	// suit the objects of compaction, which are soon replaced.
 	configuredClass bool
 	// onUploaded, if set, is called whenever the upload advances.
 	onUploaded func()

@@ -101,7 +101,7 @@ func (s *Service) ownCopy(r Request) Copy {
 	return search.found
 }
 
-// diskSearch finds the files with a topic's old records, and describes the one that needs most to go.
+// diskSearch finds the files with a topic's old records, and describes one of the highest fileKind.
 type diskSearch struct {
 	Request
 	found Copy

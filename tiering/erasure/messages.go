@@ -24,7 +24,7 @@ type Request struct {
 	// Changes says that the command is about to erase, so that a protected topic refuses it.
 	Changes bool     `json:"changes,omitempty"`
 	Records []Record `json:"records,omitempty"` // by partition and offset
-	// Job names a rewrite. Only its first request has Work, and the others ask how far it has come.
+	// Job names a rewrite. Only the first request for a job has Work, and the others ask how far the job has come.
 	Job  string `json:"job,omitempty"`
 	Work *Work  `json:"work,omitempty"`
 	// Below has, for each partition, the offset below which old bytes count (E2).

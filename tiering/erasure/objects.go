@@ -45,12 +45,13 @@ func (s *Service) objectsOf(tp cluster.TopicPartition, w Work) iter.Seq2[Object,
 			o.Always = found && w.RaiseFloor && sum.Floor <= sum.LogStart
 			switch {
 			case err != nil:
+			// The object with the log start comes first, if it has trimmed records or must raise the floor.
 			case found && first.Base >= done && (first.Base < sum.LogStart || o.Always):
 				o.Segment = first
 			case len(records) == 0 || records[0].Offset >= sum.RemoteEnd:
 				return
 			default:
-				o.Always = false
+				o.Always = false // only the first object must raise the floor
 				if o.Segment, found, err = s.cfg.Catalog.FindOffset(tp, records[0].Offset); err == nil && !found {
 					err = fmt.Errorf("no object has offset %d", records[0].Offset)
 				}

@@ -45,7 +45,7 @@ func (f topicFacts) obstacleTo(changes bool) string {
 	return ""
 }
 
-// fileKind says what becomes of a file with old records. A higher kind needs more to go.
+// fileKind says what becomes of a file with old records. A file of a higher kind is harder to get rid of.
 type fileKind int
 
 const (
@@ -55,10 +55,10 @@ const (
 	setAside
 )
 
-// partitionOfFolder returns the partition of a folder in a log directory, if that belongs to the topic. The folder may
+// partitionOfFolder returns the partition of a folder in a log directory, if the folder belongs to the topic. It may
 // be a replica's, or a deleted, stray or future one.
 func partitionOfFolder(folder, topic string) (int32, bool) {
-	const nameBytesMax = 255 // a suffixed name has a shortened topic if it is that long
+	const nameBytesMax = 255 // in a suffixed name of this length, the topic's name may be cut short
 	name := folder
 	if logdir.IsSuffixedFolderName(folder) {
 		name = folder[:strings.LastIndexByte(folder, '.')]

@@ -120,7 +120,7 @@ func (s *Service) act(ctx context.Context, path string, r Request, mayDelete fun
 	return s.list(ctx, t, r.Below, r.Page)
 }
 
-// admit returns a request's topic, unless that refuses an erasure (E4).
+// admit returns a request's topic, unless the topic refuses an erasure (E4).
 func (s *Service) admit(ctx context.Context, r Request) (*image.Topic, error) {
 	if err := s.cfg.CatchUp(ctx); err != nil {
 		return nil, err

@@ -35,7 +35,7 @@ func (s *Service) list(ctx context.Context, t *image.Topic, below []cluster.Offs
 	case p.Area != Segments || p.Partition < 0 || int(p.Partition) >= len(below):
 		return Listing{}, Refusal("the request names no part of the store")
 	}
-	// The uploads come before the listing. One that ends in between then shows in at least one of the two.
+	// The started uploads are read before the listing. An upload that ends in between then shows in one or both.
 	uploads, err := s.startedUploads(tp)
 	if err != nil {
 		return Listing{}, err

@@ -119,7 +119,7 @@ func (s *StoredPartition) followsListed(
 
 // liveSegments returns the catalog's segments that the recovery continues.
 func (s *StoredPartition) liveSegments(l manifest.Layout, known watch.Catalog) (live SegmentList, _ error) {
-	if s.Summary.LiveCount == 0 { // also if the manifest replaces them
+	if s.Summary.LiveCount == 0 { // also if the manifest replaces the catalog's segments
 		return nil, nil
 	}
 	for seg, err := range known.Live(s.TP, 0) {
@@ -145,7 +145,8 @@ func (s *StoredPartition) withErasures(candidates SegmentList) SegmentList {
 }
 
 // adoptErasures makes the chain a new generation if it has an unlisted output, or if one replaces an object of the
-// catalog. Only a new generation can raise the floor. It replaces the catalog's whole list, so the chain gets that too.
+// catalog. Only a new generation can raise the floor. It replaces the catalog's whole list, so the chain also gets the
+// catalog's segments.
 func (p *LoadedPartition) adoptErasures(l manifest.Layout, known watch.Catalog) error {
 	if len(p.erasures) == 0 {
 		return nil
@@ -170,7 +171,7 @@ func (p *LoadedPartition) adoptErasures(l manifest.Layout, known watch.Catalog) 
 	}
 	if p.erasedEnd > 0 {
 		p.Segments, p.BatchBase = all, all[0].Base
-		p.relying, p.Summary.LiveCount, p.Summary.LiveBytes = nil, 0, 0 // the chain now counts these
+		p.relying, p.Summary.LiveCount, p.Summary.LiveBytes = nil, 0, 0 // the chain now has those segments
 	}
 	return nil
 }

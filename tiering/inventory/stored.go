@@ -133,7 +133,7 @@ func (s *StoredPartition) ReadFooters(ctx context.Context, w manifest.Writer, kn
 		if !isSegment || (base < from && !isErasure) || s.Found.get(key) != nil {
 			continue
 		}
-		if isErasure { // a catalog that has it knows best, and a year's footers would take long to read
+		if isErasure { // an output that the catalog has needs no footer, and a year's footers would take long to read
 			_, listed, err := known.Find(s.TP, id)
 			if err != nil {
 				return err

@@ -38,13 +38,13 @@ func spansZones(img *image.Image) bool {
 		if zone != "" && b.Rack != "" && b.Rack != zone {
 			return true
 		}
-		zone = max(zone, b.Rack)
+		zone = max(zone, b.Rack) // a broker without a rack leaves the zone as it is
 	}
 	return false
 }
 
-// runsBesideOlderRelease reports whether a broker of release 0.17 runs. It would write no journal, warn of that, and
-// close the others' journal whenever it is empty.
+// runsBesideOlderRelease reports whether a broker of release 0.17 runs. Such a broker would write no journal, warn of
+// that, and close the others' journal whenever it is empty.
 func runsBesideOlderRelease(img *image.Image) bool {
 	return slices.ContainsFunc(img.Brokers(), func(b *image.Broker) bool {
 		_, knowsDefault := b.Features[image.DefaultJournalFeature]
@@ -55,6 +55,7 @@ func runsBesideOlderRelease(img *image.Image) bool {
 // isForming reports whether a new cluster awaits brokers, which may be in other zones. The age of the cluster is taken
 // at the broker's start, so that the answer changes only with the metadata.
 func isForming(img *image.Image, voters int, started time.Time) bool {
+	// A journal that has started goes on.
 	if img.JournalState() != request.JournalAbsent {
 		return false
 	}

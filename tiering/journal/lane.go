@@ -17,7 +17,7 @@ import (
 // lane fills one object after another with the jobs that it takes. No other lane has their partitions (J2).
 type lane struct {
 	*round
-	// sending is when the lanes began, plus this lane's waits for the limit on uploads. Those say nothing of the link.
+	// sending is when the lanes began, plus this lane's waits for the limit on uploads, which say nothing of the link.
 	sending time.Time
 	// entries describe the batches in data, and logs has the log of each.
 	data    []byte
@@ -92,7 +92,8 @@ func (n *lane) awaitLimit(ctx context.Context) (_ *ratelimit.Turn, granted bool)
 		if !n.cfg.Archiver.IsUploading() {
 			return turn, true
 		}
-		// A segment that waited behind this turn has begun with it. Only a turn that need not wait takes nothing from them.
+		// A segment's turn that waited behind this one has begun at the same time. So the lane goes on only if a new turn
+		// need not wait, because only then does it take nothing from the segments.
 		turn = n.cfg.Limit.Take(0)
 		if turn.HasBegun() {
 			return turn, true
@@ -147,8 +148,8 @@ func (n *lane) putUnlessInTheWay(ctx context.Context, key string, object []byte)
 	return err
 }
 
-// holdsUpSegments gives a round some time on a link that is not known to be narrow. One that catches up takes long on any
-// link, so its speed counts too.
+// holdsUpSegments reports whether a segment is uploaded beside a round that is slow, or on a link that is known to be
+// narrow. A round that catches up takes long on any link, so it is slow only if its speed is low too.
 func (n *lane) holdsUpSegments() bool {
 	took := time.Since(n.sending)
 	isSlow := took > slowAfter(n.mode.interval) && !carriesTwice(n.pace.sent.Load(), took, n.ledger.writeRate)

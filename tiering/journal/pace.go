@@ -22,8 +22,8 @@ const (
 	slowMin = 2 * time.Second
 	// yieldPoll is how often the journal asks whether segments are being uploaded, where that matters.
 	yieldPoll = 100 * time.Millisecond
-	// yieldMax is when the journal tries the link again although the segments still keep it busy. busyYieldMax is that time
-	// for the first try of a broker whose paced uploads would keep a fast link busy too.
+	// yieldMax is the time after which the journal tries the link again, although the segments still keep the link busy.
+	// busyYieldMax replaces it for the first try of a broker whose paced uploads would keep a fast link busy too.
 	yieldMax     = 5 * time.Minute
 	busyYieldMax = time.Minute
 	// busyWriteRate is the rate of writes from which uploads at their lowest pace take half of the time.

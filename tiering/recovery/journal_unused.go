@@ -61,7 +61,8 @@ func (s *Service) readLastPieces(
 	ctx context.Context, j *job, p *planner, objects []journalobject.Object,
 ) (map[cluster.TopicPartition]journalobject.Entry, error) {
 	last := map[cluster.TopicPartition]journalobject.Entry{}
-	note := func(_ journalobject.Object, pieces []journalobject.Piece, _ error) error { // damage leaves nothing to lose
+	// The error of a damaged object is ignored, because no recovery could use its records.
+	note := func(_ journalobject.Object, pieces []journalobject.Piece, _ error) error {
 		for _, piece := range pieces {
 			before := last[piece.Partition]
 			if cmp.Or(cmp.Compare(piece.Epoch, before.Epoch), cmp.Compare(piece.End, before.End)) > 0 {

@@ -45,6 +45,7 @@ func (o *Object) Compress(spool FrameSpool, proceed func() error) (*Object, erro
 	f.Sections = slices.Clone(f.Sections)
 	var keyIndex []byte
 	if o.keyIndex != nil {
+		// The index may take only its share of the compressed batches (S8). Without room, the object loses it.
 		keyIndex = f.keyGrid().fitKeyIndex(o.keyIndex, f.batchesEnd())
 		f.Sections = append(keyIndexSection(keyIndex, f.batchesEnd()), f.Sections[1:]...)
 	}

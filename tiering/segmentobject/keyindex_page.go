@@ -29,7 +29,7 @@ const (
 )
 
 // keyGrid divides an object's offsets into parts, and each part into slices of about one chunk. Each part has one page
-// in each row of the index, and a key's hash chooses the row. The catalog has all that a grid follows from.
+// in each row of the index, and a key's hash chooses the row. A grid follows from the catalog's entry alone.
 type keyGrid struct {
 	base, end    cluster.Offset
 	segmentBytes int64
@@ -104,7 +104,8 @@ type keyPage struct {
 // unusablePage rules nothing out, because each of its zones has every class.
 var unusablePage = keyPage{zones: [keyhash.ClassCount]uint32{^uint32(0), ^uint32(0), ^uint32(0), ^uint32(0)}}
 
-// riceBits returns the best number of plain bits for the gaps between the entries, and the most that all then take.
+// riceBits returns the best number of plain bits for the gaps between the entries, and the most bits that all entries
+// then take. FORMAT.md has the code.
 func (g keyGrid) riceBits(p keyPage) (plain int, total int64) {
 	count, values := int64(len(p.entries)), g.partSlices<<p.precision
 	if count == 0 {

@@ -31,6 +31,7 @@ func newKeyIndexWriter(grid keyGrid, pageBytes int64, mayShrink bool) *keyIndexW
 		return nil
 	}
 	w := &keyIndexWriter{grid: grid, pageBytes: pageBytes, mayShrink: mayShrink, rows: make([][]uint32, grid.rows)}
+	// One allocation serves all rows. A row that gets more entries than usual moves out of it.
 	const usualMax = pageOffsets * 9 / 8
 	room := make([]uint32, grid.rows*usualMax)
 	for row := range w.rows {
@@ -46,6 +47,7 @@ func (w *keyIndexWriter) add(b recordbatch.Batch) {
 	}
 	precision, next, last := w.grid.fullPrecision(), b.BaseOffset(), b.LastOffset()
 	for r, err := range w.decoder.Views(b) {
+		// The rest of the batch may have any key, so each of its slices must be found by every lookup (S9).
 		if err != nil || r.Offset < next || r.Offset > last {
 			for offset := min(next, last); offset <= last; offset = w.sliceEnd {
 				w.moveTo(offset)
@@ -103,6 +105,7 @@ func (w *keyIndexWriter) writePart() {
 		w.rows[row] = slices.Compact(entries)
 		fullest = max(fullest, len(w.rows[row]))
 	}
+	// All pages have one size, and with several parts the later ones are not known yet.
 	if w.mayShrink && g.parts == 1 {
 		w.pageBytes = min(w.pageBytes, int64(pageHeaderBytes+(fullest+2)*entryBits/8))
 	}

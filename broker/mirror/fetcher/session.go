@@ -119,7 +119,7 @@ func (s *session) fill(req *kmsg.FetchRequest, partitionBytes int32) {
 func (s *session) advance(resp *kmsg.FetchResponse) bool {
 	throttled := len(resp.Topics) == 0 && (resp.ThrottleMillis > 0 || s.epoch <= 0)
 	if s.id = resp.SessionID; s.id == 0 {
-		s.epoch = min(s.epoch, 0)
+		s.epoch = min(s.epoch, 0) // the next fetch asks for a session, unless the epoch is noSession
 	} else {
 		s.epoch = s.epoch%math.MaxInt32 + 1
 	}

@@ -164,6 +164,6 @@ func (p *Pool) newClient(settings Settings) (*Client, error) {
 		abort()
 		return nil, err
 	}
-	second, _ := kgo.NewClient(options...) // it fails only for invalid options
+	second, _ := kgo.NewClient(options...) // these options have just proved valid
 	return &Client{client, second, settings, abort}, nil
 }

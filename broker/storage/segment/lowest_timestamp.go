@@ -30,13 +30,14 @@ type timeSpan struct {
 }
 
 // NoteLowestTimestamp records the lowest timestamp of the last append, which had appendedBytes. It leaves
-// LowestTimestamp as it is while that lacks an earlier append.
+// LowestTimestamp unchanged if an earlier append is not noted.
 func (s *Segment) NoteLowestTimestamp(appendedBytes int, millis int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.noteAge(millis)
 	s.addLowestLocked(timeSpan{s.mu.bytes - int64(appendedBytes), s.mu.next, millis}, appendedBytes)
-	// A record without a timestamp hides the oldest one of its append.
+	// The lowest timestamp dates the segment only if it covers all batches and tells an age. A missing timestamp is the
+	// lowest, and so hides that of the oldest record.
 	if all := s.mu.lowest; all.Bytes == s.mu.bytes && retention.TellsAge(all.Millis) {
 		s.mu.noteAge(all.Millis)
 		s.mu.datedEnd = s.mu.next
@@ -74,7 +75,7 @@ func (s *Segment) LowestTimestamp() LowestTimestamp {
 type TimeQuery struct {
 	From, End       cluster.Offset
 	FromMs, UntilMs int64
-	// Skip gets such offsets, in rising order.
+	// Skip gets the offsets without such a record, in rising order.
 	Skip func(from, end cluster.Offset)
 	// Late reports whether the query has used up its time for reading files.
 	Late func() bool
@@ -87,7 +88,7 @@ func (q TimeQuery) skipWithin(from, end cluster.Offset) {
 }
 
 // RuleOutTimes answers a query for this segment. It first reads the batches whose lowest timestamp it needs and lacks,
-// and remembers the result. If it gets late meanwhile, it skips nothing and returns false; the next call reads on.
+// and remembers the result. If the query gets late, it skips nothing and returns false; the next call reads on.
 // It skips nothing after an error either, which is left to those who then read the records.
 func (s *Segment) RuleOutTimes(q TimeQuery) (answered bool) {
 	if s.VerifyMaxTimestamp() != nil {
@@ -125,8 +126,8 @@ func (s *Segment) timeSpans() []timeSpan {
 	return spans
 }
 
-// readLowestTimestamps extends the spans to the query's end. It reads a batch even if it is late, so that repeated
-// queries come to an end.
+// readLowestTimestamps extends the spans to the query's end. It reads one batch even if the query is late, so that
+// repeated queries come to an end.
 func (s *Segment) readLowestTimestamps(q TimeQuery) (late bool, _ error) {
 	known, size := s.LowestTimestamp().Bytes, s.Bytes()
 	if known == size {

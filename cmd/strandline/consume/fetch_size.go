@@ -31,7 +31,8 @@ type fetchSizer struct {
 	lastScanEnd    time.Time
 }
 
-// next returns what to ask of each partition, after a poll that took polled to arrive and scanned in the workers.
+// next returns what to ask of each partition. polled is how long the last poll took to arrive, and scanned how long the
+// command then waited for the workers.
 func (s *fetchSizer) next(fetches kgo.Fetches, polled, scanned time.Duration) int32 {
 	partitions, jumps := int32(0), false
 	fetches.EachPartition(func(p kgo.FetchTopicPartition) {

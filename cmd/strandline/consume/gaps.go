@@ -39,6 +39,7 @@ func (w *gapWatch) needed(count, last int64) ops.Selection {
 	needed := ops.Selection{Times: w.asked.Times}
 	hasNewest := last > 0 && w.printed >= last
 	if hasNewest {
+		// A lost record that is older than all the printed ones would not have been among the newest.
 		needed.Times.From = w.oldestMillis
 	}
 	for _, r := range w.asked.Ranges {
@@ -46,6 +47,7 @@ func (w *gapWatch) needed(count, last int64) ops.Selection {
 			r.From = w.first[r.Partition]
 		}
 		if count > 0 && w.printed >= count {
+			// A gap after the last printed record has cost the output nothing.
 			r.End = w.last[r.Partition]
 		}
 		needed.Ranges = append(needed.Ranges, r)
@@ -98,6 +100,7 @@ func (f *consumeFlags) watchGapsOfGroup(
 func (f *consumeFlags) findGaps(ctx context.Context, topic string, asked ops.Selection) {
 	ends := f.exitAtEnd || f.count > 0
 	onlyNew := f.last > 0 || (f.from.Kind == client.AtLatest && f.group == "")
+	// Such a reader has asked for no range of the past.
 	if !ends && onlyNew {
 		return
 	}
@@ -116,7 +119,7 @@ func (f *consumeFlags) finishGaps(ctx context.Context, topic string, readErr err
 		return readErr
 	}
 	if f.count > 0 || f.last > 0 {
-		missing, _ = ops.DescribeGaps(ctx, f.Flags, topic, f.gaps.needed(f.count, f.last)) // the text names an error too
+		missing, _ = ops.DescribeGaps(ctx, f.Flags, topic, f.gaps.needed(f.count, f.last)) // an error is in the text
 	}
 	switch {
 	case missing == "":

@@ -61,7 +61,7 @@ func (p *searchProgress) advance(fetches kgo.Fetches) {
 		p.unread[r.Partition] = unread
 	}
 	p.bar.Items.Store(p.done)
-	p.bar.Total.Store(int64(float64(p.bar.Bytes.Load()) * float64(p.total) / float64(max(p.done, 1)))) // if all are alike
+	p.bar.Total.Store(int64(float64(p.bar.Bytes.Load()) * float64(p.total) / float64(max(p.done, 1)))) // at the mean size
 }
 
 // finish erases the bar of a search that has caught up, and now waits for new records.

@@ -79,7 +79,7 @@ func (f *consumeFlags) newScanner(prints bool) *scanner {
 	return s
 }
 
-// scan passes the results of a poll to take, until that or a record fails. endOf returns the offset from which a
+// scan passes the results of a poll to take, until take or a record fails. endOf returns the offset from which a
 // partition's records are passed over. scan also returns how long it has waited for the workers.
 func (s *scanner) scan(
 	ctx context.Context, fetches kgo.Fetches, endOf func(partition int32) int64, take func(scanned) error,
@@ -112,7 +112,7 @@ type scanJobs struct {
 
 func splitIntoJobs(fetches kgo.Fetches) *scanJobs {
 	jobs := &scanJobs{stopped: make(chan struct{})}
-	size := jobBytes
+	size := jobBytes // so that the first parcel begins a job
 	for r := range fetches.RecordsAll() {
 		if size >= jobBytes {
 			jobs.all = append(jobs.all, &scanJob{results: make(chan *scanResults, 1), turn: make(chan struct{})})
@@ -150,7 +150,7 @@ func (j *scanJobs) claim(yield func(*scanJob) bool) {
 	}
 }
 
-// startWorkers returns the function that stops them, and waits for that. A signal does not stop them, so that the
+// startWorkers returns the function that stops the workers and waits for them. A signal does not stop them, so that the
 // command still prints and commits the poll that it has begun.
 func (s *scanner) startWorkers(ctx context.Context, jobs *scanJobs, endOf func(int32) int64) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx) // for requests to the registry
@@ -189,6 +189,7 @@ func (s *scanner) takeResults(ctx context.Context, results *scanResults, take fu
 	clear(results.steps)
 	results.steps, results.bytes = results.steps[:0], 0
 	results.text.Reset()
+	// The pool must not keep a buffer that one large record has grown.
 	if results.text.Cap() <= 4*resultBytesMax {
 		scanResultsPool.Put(results)
 	}

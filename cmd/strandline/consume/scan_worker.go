@@ -41,7 +41,8 @@ func (w *scanWorker) do(ctx context.Context, job *scanJob, endOf func(int32) int
 // open adds the results of a parcel. It returns false if the scan ends there.
 func (w *scanWorker) open(ctx context.Context, parcel *kgo.Record, end int64) bool {
 	w.assume()
-	// passed is the last record, if it has no step. A group commits it if the next one fails.
+	// passed is the last record that was passed over without a step, or has the offset -1. It gets a step before the next
+	// result, so that a group commits up to there if that result fails.
 	passed := scannedUpTo(parcel)
 	passed.offset = -1
 	addPassed := func() bool { return passed.offset < 0 || w.add(scanStep{scanned: passed}) }
@@ -68,7 +69,7 @@ func (w *scanWorker) open(ctx context.Context, parcel *kgo.Record, end int64) bo
 	return w.add(scanStep{scanned: scannedUpTo(parcel)})
 }
 
-// assume gives the worker's search what the scanner's has learned by now.
+// assume gives the worker's search what the scanner's own search has learned by now.
 func (w *scanWorker) assume() {
 	if w.searcher != nil {
 		w.assumed = w.scanner.known.Load()
@@ -77,7 +78,8 @@ func (w *scanWorker) assume() {
 	}
 }
 
-// matches is not sure if the record tells the search anything new.
+// matches runs the worker's search. sure is false if the record has taught that search anything, or if its schema is
+// unavailable. The scanner's own search must then see the record.
 func (w *scanWorker) matches(ctx context.Context, r *kgo.Record) (found, sure bool) {
 	s := w.searcher
 	if s == nil {
@@ -87,7 +89,7 @@ func (w *scanWorker) matches(ctx context.Context, r *kgo.Record) (found, sure bo
 	sure = s.unavailable == nil && (s.noRegistry == nil) == (w.assumed.noRegistry == nil) &&
 		s.KnowsOnly(w.assumed.knowledge)
 	if !sure {
-		w.assume()
+		w.assume() // forget what this record has taught, because the scanner has not seen it yet
 	}
 	return found, sure
 }

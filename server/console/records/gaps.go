@@ -38,6 +38,6 @@ func missingInGaps(r *http.Request, q listRequest, logs []scan.Log, from scan.Cu
 		}
 		asked.Ranges = append(asked.Ranges, offsets)
 	}
-	text, _ := consume.DescribeGaps(r.Context(), visit.Client(r), q.Topic, asked) // the text names an error too
+	text, _ := consume.DescribeGaps(r.Context(), visit.Client(r), q.Topic, asked) // an error is in the text
 	return text
 }

@@ -21,6 +21,8 @@ var errEarlierRecordsMissed = errors.New(
 // addDoubt shows why the list may lack matches, and passes that on to the request that continues a search. undecoded
 // is the decoder's reason, and searched is nil without a search.
 func (l *listView) addDoubt(undecoded error, searched *search.Search) {
+	// A continued search starts with a new Search, so the link carries the doubt. "missed" stays to the end, and
+	// "doubted" only until a match.
 	doubt, parameter := undecoded, "&missed"
 	if doubt == nil && searched != nil {
 		doubt = searched.Doubt()

@@ -8,15 +8,15 @@ import (
 	"strandline/internal/cluster"
 )
 
-// undatedBytesMax is the most that a partition's undated segments may have to be scanned. It is one segment of the
-// default size. An untiered topic can have a whole disk of them.
+// A partition's undated segments are scanned only if they have at most undatedBytesMax together. That is one segment of
+// the default size. An untiered topic can have a whole disk of them.
 const undatedBytesMax = 1 << 30
 
-// historyOfDisk dates the local records from an offset on. The objects date those below datedByTier.
+// historyOfDisk dates the local records from an offset on. The tier's objects date the offsets below datedByTier.
 //
-// No index has a segment's lowest timestamp. So it goes by the timestamps that the segments have noted, and scans the
-// other segments if they are few. In any case it reads the beginning of two segments, unless they have noted all: the
-// first, and the one that ends at the earliest time.
+// No index has a segment's lowest timestamp. So historyOfDisk goes by the timestamps that the segments have noted, and
+// scans the other segments if they are few. In any case it reads the beginning of two segments, unless they have noted
+// all: the first, and the one that ends at the earliest time.
 func (t *Timeline) historyOfDisk(src Source, from, datedByTier cluster.Offset, budget *Budget) (h History, _ error) {
 	segments := src.segmentsFrom(from)
 	if len(segments) == 0 {

@@ -94,7 +94,7 @@ func (d *dryRun) expireSegments(segments []cleaner.Segment) {
 // written or uploaded within the last day.
 func Spares(src Source, settings config.Topic) bool {
 	age, err := src.ageOfOldest()
-	expires := func(age sweep.Age) bool { return sweep.Expires(age, -1, settings, src.Now) } // no size is beyond a limit
+	expires := func(age sweep.Age) bool { return sweep.Expires(age, -1, settings, src.Now) } // -1: only the age counts
 	return err == nil && age.RecordsMs != 0 && expires(sweep.Age{RecordsMs: age.RecordsMs}) && !expires(age)
 }
 
