@@ -2,7 +2,7 @@
 // its process and the system calls that it makes, both over a real socket and
 // down to the file. Counts, unlike times, do not depend on the machine, so each
 // has a bound here that fails the build. So have a bucket topic's bytes between zones.
-// The benchmarks give the figures of docs/performance.md.
+// The benchmarks give the figures of docs/performance.md, and of the decisions that it links.
 //
 // It holds tests alone, and does not run with the race detector, which allocates
 // too.

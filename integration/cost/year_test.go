@@ -29,6 +29,7 @@ var erasureDelays = []string{
 }
 
 // BenchmarkYear prints the table on working with a year for docs/performance.md, which has the method.
+// The page keeps only the columns of the larger year.
 //
 //	make bench-year RECORDS=10000000 LOAD=JSON
 func BenchmarkYear(b *testing.B) {
