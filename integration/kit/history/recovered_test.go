@@ -70,3 +70,40 @@ func TestTheJournalReturnsWhatWasAcknowledgedInTime(t *testing.T) {
 		require.Equal(t, c.want, broken, name)
 	}
 }
+
+// Only a manifest saves a trim, and none is written while the brokers await their claims. The journal needs no claim.
+func TestATrimMayComeBackOnlyWhileClaimsAreAwaited(t *testing.T) {
+	at := func(seconds int64) time.Time { return time.Unix(seconds, 0) }
+	var sent []Record
+	for n := range int32(3) {
+		sent = append(sent, Record{Offset: int64(n), Content: Content{ID: ID{Producer: 1, Number: n}}})
+	}
+	for name, c := range map[string]struct {
+		awaited bool
+		records []Record // each recovered log has the trimmed record
+		want    []Rule
+	}{
+		"claims held":                     {false, sent, []Rule{StaysDeleted}},
+		"claims awaited":                  {true, sent, nil},
+		"claims awaited, and a lost tail": {true, sent[:2], []Rule{JournalKeepsUp}},
+	} {
+		events := []Event{
+			{Kind: Sent, Records: sent},
+			{At: at(1), Kind: Acked, Records: sent},
+			{At: at(2), Kind: DeleteSent, Offset: 1},
+			{At: at(2), Kind: Deleted, Offset: 1},
+		}
+		if c.awaited {
+			events = append(events, Event{At: at(7), Kind: ClaimsAwaited})
+		}
+		events = append(events,
+			Event{At: at(7), Kind: Journaled, Asked: at(5)},
+			Event{Kind: Recovered, End: int64(len(c.records)), Records: c.records},
+		)
+		var broken []Rule
+		for _, v := range Check(events) {
+			broken = append(broken, v.Rule)
+		}
+		require.Equal(t, c.want, broken, name)
+	}
+}
