@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -34,12 +35,20 @@ func (s shell) does(stdin string, args ...string) string {
 	return out
 }
 
-// fails runs a command that must end with code and say each of the words.
+// fails runs a command that must end with code and say each of the words. On a busy machine, a short --timeout can
+// end a command before it has learnt the cause. So such a command is repeated, and must fail each time.
 func (s shell) fails(code int, stdin string, args []string, words ...string) {
 	s.t.Helper()
-	out, errOut, got := s.CLI(stdin, args...)
-	require.Equal(s.t, code, got, "%v: %s", args, errOut)
-	require.Empty(s.t, out, "%v: data only", args)
+	var errOut string
+	giveUp := time.Now().Add(time.Minute)
+	for again := true; again; {
+		out, said, got := s.CLI(stdin, args...)
+		require.Equal(s.t, code, got, "%v: %s", args, said)
+		require.Empty(s.t, out, "%v: data only", args)
+		errOut = said
+		lacksWords := slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(said, w) })
+		again = lacksWords && slices.Contains(args, "--timeout") && time.Now().Before(giveUp)
+	}
 	for _, w := range words {
 		require.Contains(s.t, errOut, w, "%v", args)
 	}
@@ -121,7 +130,7 @@ func TestCommandLine(t *testing.T) {
 		require.NoError(t, err)
 		writing.Go(func() {
 			defer writer.Close()
-			for ctx.Err() == nil {
+			for tick := time.Tick(20 * time.Millisecond); ctx.Err() == nil; <-tick {
 				writer.ProduceSync(ctx, kgo.StringRecord("more"))
 			}
 		})

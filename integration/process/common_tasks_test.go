@@ -176,6 +176,10 @@ func TestErasingACustomerWhoseKeyIsNotText(t *testing.T) {
 			[]string{"--key-schema", "record", "--schema-registry", url},
 		},
 	} {
+		// TestErasingACustomer has a key in hex too, and both schemas take the same steps.
+		if c.topic != "records" && !kit.AllCases() {
+			continue
+		}
 		k.does("", "topic", "create", c.topic, "--partitions", "3", "--config", "cleanup.policy=compact")
 		k.does(c.input, append([]string{"produce", c.topic, "--key-separator", "="}, c.flags...)...)
 		k.fails(1, "", []string{"consume", c.topic, "--search", "4707", "--in", "exact", "--exit-at-end"},

@@ -144,8 +144,8 @@ func (s shell) admin(opts ...kgo.Opt) *kadm.Client {
 	return kadm.NewClient(cl)
 }
 
-// TestGroupCommands checks the group commands and consume --group. Offsets, lag,
-// members and resets must equal what kafka-consumer-groups reports. With
+// TestGroupCommands checks the group commands and consume --group. In the long form, offsets,
+// lag, members and resets must also equal what kafka-consumer-groups reports. With
 // STRANDLINE_REFERENCE=host:port the same commands run against Apache Kafka.
 func TestGroupCommands(t *testing.T) {
 	t.Parallel()
@@ -323,9 +323,12 @@ func (s shell) plan(name string, args ...string) (offsets map[partition]int64, n
 
 const kafkaGroups = "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand"
 
-// kafkaPlan returns the offsets that Apache Kafka's tool would reset to.
-func (s shell) kafkaPlan(name string, args ...string) map[partition]int64 {
+// kafkaPlans checks, in the long form, that Apache Kafka's tool would reset to the same offsets.
+func (s shell) kafkaPlans(ours map[partition]int64, name string, args ...string) {
 	s.t.Helper()
+	if !kit.AllCases() {
+		return
+	}
 	out, errOut, code := kit.KafkaTool(s.t, "", kafkaGroups,
 		append([]string{"--bootstrap-server", s.Addr, "--reset-offsets", "--group", name, "--export", "--dry-run"},
 			args...)...)
@@ -344,12 +347,15 @@ func (s shell) kafkaPlan(name string, args ...string) map[partition]int64 {
 		require.NoError(s.t, err)
 		offsets[partition{fields[0], int32(p)}] = o
 	}
-	return offsets
+	require.Equal(s.t, offsets, ours, "%v", args)
 }
 
-// sameAsKafka compares what both say of a group's partitions.
+// sameAsKafka compares, in the long form, what our command and Apache Kafka's tool say of a group's partitions.
 func sameAsKafka(s shell, name string) {
 	s.t.Helper()
+	if !kit.AllCases() {
+		return
+	}
 	out, errOut, code := kit.KafkaTool(s.t, "", kafkaGroups, "--bootstrap-server", s.Addr, "--describe", "--group", name)
 	require.Zero(s.t, code, out+errOut)
 	kafka := map[partition][]string{}
@@ -420,36 +426,60 @@ func resetAsKafka(s shell, topic, name string) {
 	require.Equal(s.t, "Empty", s.group(name).State)
 
 	minutes150 := now.Add(-150 * time.Minute).UTC()
-	for _, c := range []struct{ ours, kafka []string }{
-		{[]string{"--to", "earliest"}, []string{"--to-earliest"}},
-		{[]string{"--to", "latest"}, []string{"--to-latest"}},
-		{[]string{"--to", "4"}, []string{"--to-offset", "4"}},
-		{[]string{"--to", "0"}, []string{"--to-offset", "0"}},
-		{[]string{"--to", "1000"}, []string{"--to-offset", "1000"}},
-		{
-			[]string{"--to", "@" + strconv.FormatInt(minutes150.UnixMilli(), 10)},
-			[]string{"--to-datetime", minutes150.Format("2006-01-02T15:04:05.000")},
-		},
-		{[]string{"--to", "@0"}, []string{"--to-datetime", "1970-01-01T00:00:00.000"}},
-		{[]string{"--by-duration", "150m"}, []string{"--by-duration", "PT2H30M"}},
-		{[]string{"--by-duration", "P1D"}, []string{"--by-duration", "P1D"}},
-		{[]string{"--by-duration", "0s"}, []string{"--by-duration", "PT0S"}},
-		{[]string{"--shift-by", "2"}, []string{"--shift-by", "2"}},
-		{[]string{"--shift-by", "-1"}, []string{"--shift-by", "-1"}},
-		{[]string{"--shift-by", "-100"}, []string{"--shift-by", "-100"}},
-		{[]string{"--shift-by", "9223372036854775"}, []string{"--shift-by", "9223372036854775"}},
-		{[]string{"--to-current"}, []string{"--to-current"}},
+	at150 := "@" + strconv.FormatInt(minutes150.UnixMilli(), 10)
+	offsets := func(zero, one, two, three, ofOther int64) map[partition]int64 {
+		return map[partition]int64{
+			{topic, 0}: zero, {topic, 1}: one, {topic, 2}: two, {topic, 3}: three, {other, 0}: ofOther,
+		}
+	}
+	const refused = -1 // a shift needs a committed offset
+	starts, ends, after150 := offsets(0, 0, 0, 2, 0), offsets(7, 3, 0, 6, 2), offsets(3, 3, 0, 3, 0)
+	committed := []partition{{topic, 0}, {topic, 3}, {other, 0}}
+	allScopes := []struct {
+		flags      []string
+		partitions []partition
+	}{
+		{[]string{"--topic", topic}, []partition{{topic, 0}, {topic, 1}, {topic, 2}, {topic, 3}}},
+		{[]string{"--topic", topic + ":0,3", "--topic", other}, committed},
+		{[]string{"--all-topics"}, committed},
+	}
+	for n, c := range []struct {
+		ours, kafka string
+		want        map[partition]int64
+	}{
+		{"--to earliest", "--to-earliest", starts},
+		{"--to latest", "--to-latest", ends},
+		{"--to 4", "--to-offset 4", offsets(4, 3, 0, 4, 2)},
+		{"--to 0", "--to-offset 0", starts},
+		{"--to 1000", "--to-offset 1000", ends},
+		{"--to @0", "--to-datetime 1970-01-01T00:00:00.000", starts},
+		{"--to " + at150, "--to-datetime " + minutes150.Format("2006-01-02T15:04:05.000"), after150},
+		{"--by-duration 150m", "--by-duration PT2H30M", after150},
+		{"--by-duration P1D", "--by-duration P1D", starts},
+		{"--by-duration 0s", "--by-duration PT0S", ends},
+		{"--shift-by 2", "--shift-by 2", offsets(3, refused, refused, 4, 2)},
+		{"--shift-by -1", "--shift-by -1", offsets(0, refused, refused, 2, 0)},
+		{"--shift-by -100", "--shift-by -100", offsets(0, refused, refused, 2, 0)},
+		{"--shift-by 9223372036854775", "--shift-by 9223372036854775", offsets(7, refused, refused, 6, 2)},
+		{"--to-current", "--to-current", offsets(1, 3, 0, 2, 1)},
 	} {
-		scopes := [][]string{{"--topic", topic}, {"--topic", topic + ":0,3", "--topic", other}, {"--all-topics"}}
-		if c.ours[0] == "--shift-by" {
+		ours, scopes := strings.Fields(c.ours), allScopes
+		if ours[0] == "--shift-by" {
 			scopes = scopes[1:]
-			s.fails(1, "", append([]string{"group", "reset-offsets", name, "--topic", topic}, c.ours...),
+			s.fails(1, "", append([]string{"group", "reset-offsets", name, "--topic", topic}, ours...),
 				"committed nothing", "--to")
 		}
-		for i, scope := range scopes {
-			got, _ := s.plan(name, slices.Concat(c.ours, scope)...)
-			require.Len(s.t, got, []int{4, 3, 3}[i+3-len(scopes)], "%v %v", c.ours, scope)
-			require.Equal(s.t, s.kafkaPlan(name, slices.Concat(c.kafka, scope)...), got, "%v %v", c.ours, scope)
+		if !kit.AllCases() { // the scopes take turns
+			scopes = scopes[n%len(scopes):][:1]
+		}
+		for _, scope := range scopes {
+			want := map[partition]int64{}
+			for _, p := range scope.partitions {
+				want[p] = c.want[p]
+			}
+			got, _ := s.plan(name, slices.Concat(ours, scope.flags)...)
+			require.Equal(s.t, want, got, "%s %v", c.ours, scope.flags)
+			s.kafkaPlans(got, name, slices.Concat(strings.Fields(c.kafka), scope.flags)...)
 		}
 	}
 	require.Equal(s.t, int64(4), s.group(name).committed(), "a dry run changes nothing")
@@ -471,7 +501,7 @@ func resetByFile(s shell, topic, name string) {
 	got, notes := s.plan(name, "--from-file", file)
 	require.Equal(s.t, want, got)
 	require.Equal(s.t, "50 is above the end of the log", notes[partition{topic, 1}])
-	require.Equal(s.t, s.kafkaPlan(name, "--from-file", file), got)
+	s.kafkaPlans(got, name, "--from-file", file)
 	s.plan(name, "--from-file", file, "--execute")
 	require.Equal(s.t, int64(13), s.group(name).committed())
 

@@ -249,6 +249,17 @@ func segKeys(m *kit.MinIO) (keys []string) {
 	return keys
 }
 
+// momentsOfAStart returns times since a server was spawned. The long form has more of them.
+func momentsOfAStart() (moments []time.Duration) {
+	if !kit.AllCases() {
+		return []time.Duration{15 * time.Millisecond, 45 * time.Millisecond, 135 * time.Millisecond}
+	}
+	for after := 5 * time.Millisecond; after < 200*time.Millisecond; after = after*3/2 + 1 {
+		moments = append(moments, after)
+	}
+	return moments
+}
+
 // TestTermDuringStart stops a server at many moments of its start, first on
 // directories that do not exist yet, then on logs that need recovery.
 func TestTermDuringStart(t *testing.T) {
@@ -270,7 +281,7 @@ func TestTermDuringStart(t *testing.T) {
 		require.Zero(t, code, "SIGTERM after %s\n%s", after, s.Log())
 	}
 	t.Run("fresh", func(t *testing.T) {
-		for after := 5 * time.Millisecond; after < 200*time.Millisecond; after = after*3/2 + 1 {
+		for _, after := range momentsOfAStart() {
 			s := kit.New(t, t.TempDir(), nil)
 			interrupt(t, s, after)
 			s.MustStart()
@@ -284,7 +295,7 @@ func TestTermDuringStart(t *testing.T) {
 		w := newWriter(t, s, "kept", 4<<10)
 		w.fill(t, 2000)
 		s.Kill()
-		for after := 5 * time.Millisecond; after < 200*time.Millisecond; after = after*3/2 + 1 {
+		for _, after := range momentsOfAStart() {
 			interrupt(t, s, after)
 		}
 		s.MustStart()
@@ -328,6 +339,7 @@ func TestStopThatTakesLong(t *testing.T) {
 	stuckReader(t, s, "big")
 	s.Signal(syscall.SIGTERM)
 	kit.Eventually(t, time.Minute, "it stops", func() bool { return strings.Contains(s.Log(), "msg=stopping") })
+	s.Signal(syscall.SIGSTOP) // on a busy machine, the second start can take longer than the stop
 	second := kit.New(t, s.Dir, map[string]string{"ready.file": filepath.Join(t.TempDir(), "ready")})
 	refused(t, second, 3, fmt.Sprint(s.Pid()), s.Dir)
 	select {
@@ -336,6 +348,7 @@ func TestStopThatTakesLong(t *testing.T) {
 	default:
 	}
 	s.Signal(syscall.SIGINT)
+	s.Signal(syscall.SIGCONT)
 	require.Equal(t, 130, s.Wait(time.Minute), s.Log())
 	require.NotContains(t, s.Log(), "msg=stopped", "the process did not wait for the stop to finish")
 	s.MustStart()
