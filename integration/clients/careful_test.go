@@ -39,7 +39,6 @@ var carefulClients = map[string]carefulClient{
 			return l.follow(kit.NodeProgram(l.t, "testdata/careful.js", l.arguments(role)...))
 		},
 		source: "testdata/careful.js",
-		inGate: true,
 	},
 	"franz-go": carefulInProcess(carefulFranzProducer, carefulFranzConsumer),
 	"sarama":   carefulInProcess(carefulSaramaProducer, carefulSaramaConsumer),

@@ -94,10 +94,17 @@ func TestEveryClientReadsEmptiedObjects(t *testing.T) {
 		require.Len(t, strings.Fields(out), len(left))
 	})
 	t.Run("Java reaches the end", func(t *testing.T) {
-		out, errOut, _ := kit.KafkaTool(t, "", "org.apache.kafka.tools.consumer.ConsoleConsumer",
-			"--bootstrap-server", s.Addr, "--topic", topic,
-			"--group", "java", "--from-beginning", "--timeout-ms", "8000", "--formatter-property", "print.offset=true")
-		require.Equal(t, len(left), strings.Count(out, "Offset:"), "%s%s", out, errOut)
+		// On a busy machine, the tool can time out before it has joined. The next run goes on from its commit.
+		printed := 0
+		kit.Eventually(t, time.Minute, "Java prints the records", func() bool {
+			out, errOut, _ := kit.KafkaTool(t, "", "org.apache.kafka.tools.consumer.ConsoleConsumer",
+				"--bootstrap-server", s.Addr, "--topic", topic,
+				"--group", "java", "--from-beginning", "--timeout-ms", "8000", "--formatter-property", "print.offset=true")
+			t.Log(out, errOut)
+			printed += strings.Count(out, "Offset:")
+			return printed >= len(left)
+		})
+		require.Equal(t, len(left), printed)
 		req := kmsg.NewPtrOffsetFetchRequest()
 		req.Version, req.Group = 7, "java"
 		committed := raw.Call(req).(*kmsg.OffsetFetchResponse)

@@ -20,6 +20,8 @@ import (
 const (
 	groupPartitions = 6
 	groupLimit      = 60 * time.Second
+	// shortSession is for a test that waits for a session to end. Live members must outlast a stall of the machine.
+	shortSession = 10 * time.Second
 )
 
 // group is a consumer group whose members are processes of one client.
@@ -218,9 +220,9 @@ func TestGroups(t *testing.T) {
 		}
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			session := 3 * time.Second
+			session := shortSession
 			if c.static { // it must come back before its session ends, on a busy machine too
-				session *= 10
+				session *= 3
 			}
 			lifeOfAGroup(newGroup(t, c.client, c.protocol, session), c.static)
 		})
@@ -333,7 +335,7 @@ func (g *group) evict(instance string) {
 // crashes, costs one generation, and no live member gets UNKNOWN_MEMBER_ID.
 func TestAMemberComesInOneRebalance(t *testing.T) {
 	t.Parallel()
-	g := newGroup(t, "franz-go", "eager", 3*time.Second)
+	g := newGroup(t, "franz-go", "eager", shortSession)
 	a := g.start("")
 	g.settled(a)
 	require.Equal(t, 1, a.generationNow())
@@ -389,7 +391,7 @@ func TestMembersSubscribeByExpression(t *testing.T) {
 	for _, client := range []string{"java", "confluent"} {
 		t.Run(client, func(t *testing.T) {
 			t.Parallel()
-			g := newGroup(t, client, "consumer", 3*time.Second)
+			g := newGroup(t, client, "consumer", 30*time.Second) // no session may end here
 			g.subscription = "^late.*"
 			a := g.start("")
 			b := g.start("")
