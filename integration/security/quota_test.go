@@ -92,7 +92,12 @@ func TestQuotaDelaysOnTheWire(t *testing.T) {
 	require.Empty(t, second.Topics)
 	third := kit.Fetch(12, "t", 0, 1, 1<<20)
 	c.Send(third)
-	quotaCLI(t, s, "remove", "--client-id", "raw", "consumer_byte_rate")
+	// The quota must go within the delay. On a busy machine, a command can take longer to start.
+	removed := kit.Dial(t, s.Addr).Call(&kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{{
+		Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "client-id", Name: new("raw")}},
+		Ops:    []kmsg.AlterClientQuotasRequestEntryOp{{Key: "consumer_byte_rate", Remove: true}},
+	}}})
+	require.Zero(t, removed.(*kmsg.AlterClientQuotasResponse).Entries[0].ErrorCode)
 	resp, err := c.Receive(third)
 	require.NoError(t, err)
 	require.Greater(t, len(resp.(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches), 20_000)
