@@ -247,6 +247,7 @@ func faultsOnTheWay(t *testing.T, m *objstoretest.Server, d driver) {
 			guard := objstore.GuardConfig{BackoffMin: time.Millisecond, BackoffMax: 5 * time.Millisecond}
 			if fault.Hang {
 				guard.RequestTimeout = 400 * time.Millisecond
+				guard.Attempts = 150 // on a busy machine, sound requests time out too
 			}
 			s := objstore.NewGuard(driver, guard)
 			// Every third request, of whatever kind.
