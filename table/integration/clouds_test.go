@@ -21,6 +21,9 @@ func TestTablesOnGoogleAndAzure(t *testing.T) {
 		"Azure":  {objstoretest.StartAzurite, "abfss://shared@testaccount.dfs.core.windows.net"},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name == "Azure" { // the gate has the driver's own tests, and Azure's URLs in table/warehouse
+				kit.OnlyLong(t)
+			}
 			emulator := c.start(t)
 			s := newSite(t, nil)
 			proxy := kit.StartProxy(t, strings.TrimPrefix(emulator.Config.Endpoint, "http://"))

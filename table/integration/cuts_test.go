@@ -131,6 +131,11 @@ func TestLatestTablesAreComparedWithCompactedLogs(t *testing.T) {
 		"whole-debezium":  {"a=" + ann + " b=" + deletion + " z=gone", "", "z=" + ann, "a=<nil> z=<nil>"},
 		"whole-rewritten": {"a=1", "z=lost", "z=gone z=1", "a=1 z=1"},
 	}
+	if !kit.AllCases() { // TestComparisonOfATableWithItsLog in table/rules has these kinds of difference
+		for _, topic := range []string{"all-compacted", "backdated", "new-key", "lost-tombstone", "whole-rewritten"} {
+			delete(scenarios, topic)
+		}
+	}
 	then := time.Now().Add(-time.Hour)
 	put := func(topic, texts string) {
 		for text := range strings.FieldsSeq(texts) {

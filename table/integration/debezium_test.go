@@ -11,7 +11,11 @@ import (
 	"strandline/integration/kit"
 )
 
+// Confluent's Python library writes the envelopes. The gate has both languages in TestEnvelopesWithARegisteredSchema of
+// table/columns, and through the writer in TestOnlyANewDebeziumTableGetsDecimalColumns and
+// TestRegisteredSchemasOfADebeziumTable.
 func TestDebeziumInAvroAndProtobuf(t *testing.T) {
+	kit.OnlyLong(t)
 	t.Parallel()
 	registry := "http://" + kit.FreeAddr(t)
 	s := newSite(t, map[string]string{"schema.registry.listeners": registry})
@@ -99,6 +103,9 @@ func TestDebeziumStopsAtAnUnknownSchema(t *testing.T) {
 			require.Regexp(t, "offset 2 .*schema id 1,.*--schema-registry.*--accept-gap", s.fails(1, run...))
 			got := s.status("users")
 			require.Equal(t, []int{2, 0}, []int{got.Rows, got.Bad})
+			if settings == nil && !kit.AllCases() {
+				return // the case with the wrong registry carries out the same remedies
+			}
 			other := s.copyAll("users", "--table", "other", "--group-suffix", "other", "--debezium", "--schema", schema,
 				"--accept-gap")
 			require.Contains(t, other, "2 of them bad")

@@ -203,8 +203,18 @@ func (m *model) runTwoFaultyWriters(acceptGap bool) {
 	require.NoError(m.t, errors.Join(failures...))
 }
 
+// load returns the table, or nil while there is none. `table status` names the same metadata file, but each start of
+// that program costs a third of a second.
 func (m *model) load() *table.Table {
-	name := m.status(modelTopic).Metadata
+	current := (&warehouse.Warehouse{Store: m.store, ReadOnly: true}).Table(modelTopic)
+	err := current.Load(m.t.Context())
+	if errors.Is(err, warehouse.ErrNoTable) {
+		return nil
+	}
+	require.NoError(m.t, err)
+	summary, err := current.Summarize(m.t.Context())
+	require.NoError(m.t, err)
+	name := summary.MetadataURL
 	loaded, err := table.NewFromLocation(m.t.Context(), nil, name, iceio.LoadFSFunc(nil, name), nil)
 	require.NoError(m.t, err)
 	return loaded
@@ -213,10 +223,10 @@ func (m *model) load() *table.Table {
 // checkSnapshots compares each new snapshot with the model (table/rules U1 and U3). After a cut it checks only
 // the current one, because the others may still have records that the log has lost.
 func (m *model) checkSnapshots(cut bool) {
-	if m.status(modelTopic).Metadata == "" {
+	loaded := m.load()
+	if loaded == nil {
 		return
 	}
-	loaded := m.load()
 	require.Equal(m.t, 2, loaded.Metadata().Version())
 	for _, snapshot := range loaded.Metadata().Snapshots() {
 		text := snapshot.Summary.Properties["strandline.latest-position"]

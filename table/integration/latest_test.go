@@ -86,6 +86,7 @@ func TestLatestKeepsOneRowForEachKey(t *testing.T) {
 	require.NoError(t, s.client().ProduceSync(t.Context(),
 		&kgo.Record{Topic: "users", Partition: 1, Key: []byte("ann"), Value: []byte("3")}).FirstErr())
 	w.await(t, "new partition, so a key may have two rows")
+	s.awaitRows("users", 3) // the warning comes before the partition's first record
 	require.Zero(t, w.end(syscall.SIGTERM))
 	require.Equal(t, []string{"ann=2", "eve=1", "ann=3"}, s.pairs("users"))
 	s.put("users", "ann")
@@ -146,7 +147,10 @@ func TestLatestFromTheTier(t *testing.T) {
 	}
 }
 
+// The gate has a trim in TestGapsStopTheTable. In table/rules, TestAcceptedGapsMakeATableReadAgain and
+// TestAStopSaysWhatAcceptingDoes have the effect on latest values.
 func TestLatestAfterATrim(t *testing.T) {
+	kit.OnlyLong(t)
 	t.Parallel()
 	s := newSite(t, nil)
 	s.cli("", "topic", "create", "users")
@@ -264,14 +268,15 @@ func TestLatestAfterARollbackThatKeepsTheNumberOfRows(t *testing.T) {
 	require.Equal(t, []string{"bob=1", "ann=2"}, s.pairs("users"))
 }
 
-// Each commit waits until the topic has more new records than the writer reads at once.
+// In the long form, each commit waits until the topic has more new records than the writer reads at once. The gate has
+// the rule for the lag in TestOnlyABacklogThatKeepsGrowingCounts of table/rules.
 func TestLatestWarnsOfVersionsAndOfAGrowingLag(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, nil)
 	s.cli("", "topic", "create", "users")
 	s.put("users", "ann=1")
 	s.onMinIO().Set(func(r *http.Request) kit.Fault {
-		if r.Method == http.MethodPut && strings.HasSuffix(r.URL.Path, "-list.avro") {
+		if kit.AllCases() && r.Method == http.MethodPut && strings.HasSuffix(r.URL.Path, "-list.avro") {
 			records := make([]*kgo.Record, 120_000)
 			for i := range records {
 				records[i] = &kgo.Record{Topic: "users", Key: []byte("k"), Value: []byte("v")}
@@ -283,7 +288,9 @@ func TestLatestWarnsOfVersionsAndOfAGrowingLag(t *testing.T) {
 	require.NoError(t, s.minio.Client().EnableVersioning(t.Context(), s.minio.Bucket))
 	w := s.start("users", "--latest", "--interval", "1ns")
 	w.await(t, "the bucket has versioning or soft delete")
-	w.await(t, "the lag keeps growing")
+	if kit.AllCases() {
+		w.await(t, "the lag keeps growing")
+	}
 }
 
 // BenchmarkLatest fills a table with rows of 200 bytes, and then changes a hundredth of the keys in one commit.

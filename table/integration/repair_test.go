@@ -353,7 +353,10 @@ func TestRepairsFollowTheModel(t *testing.T) {
 	}
 }
 
+// The gate has the rule in TestAlterationsDoNotDependOnTheOrderOfPartitions of table/rules, and the writer's warning in
+// TestFlattenedEventsInPlainJSON.
 func TestAlteredColumnsAreNamed(t *testing.T) {
+	kit.OnlyLong(t)
 	t.Parallel()
 	c := newSite(t, nil).newConnector("users")
 	c.send("r", 1, 2)

@@ -14,7 +14,10 @@ import (
 	"strandline/integration/kit"
 )
 
+// The gate has each case in TestThePositionAfterAnotherEngineHasCommitted of table/warehouse, and pyiceberg's rollbacks
+// in TestPositionSurvivesAnotherEngine and TestLatestAfterARollbackThatKeepsTheNumberOfRows.
 func TestARollbackPastExpiredSnapshots(t *testing.T) {
+	kit.OnlyLong(t)
 	t.Parallel()
 	s := newSite(t, nil)
 	s.cli("", "topic", "create", "events")

@@ -254,8 +254,13 @@ func TestEveryCallToTheStoreMayFail(t *testing.T) {
 	first := &warehouse.Warehouse{Store: openDirectory(t)}
 	require.NoError(t, s.copyInProcess(first, "events"))
 	start := rules.StartPosition(newHand(t, first, origin).Position().TopicID, []int64{0})
+	// TestRowsAndPositionAreOneCommit in table/warehouse also fails each call of a commit before its effect.
+	afterEffects := []bool{true}
+	if kit.AllCases() {
+		afterEffects = append(afterEffects, false)
+	}
 	for _, files := range []int{0, 4} {
-		for _, afterEffect := range []bool{false, true} {
+		for _, afterEffect := range afterEffects {
 			t.Run(fmt.Sprint(files, " files, after the effect: ", afterEffect), func(t *testing.T) {
 				t.Parallel()
 				for i := 0; ; i++ {
