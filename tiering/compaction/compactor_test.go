@@ -275,7 +275,11 @@ func TestEpochListsAreJoined(t *testing.T) {
 // TestCostOfSkewedUpdates holds the two bounds that follow from the default ratio.
 func TestCostOfSkewedUpdates(t *testing.T) {
 	inWorld(t, func(w *world) {
-		const keys, perObject = 4000, 200
+		const perObject = 200
+		keys := 4000
+		if testing.Short() {
+			keys = 1600
+		}
 		w.keyBlocks = true
 		w.set(func(s *config.Topic) { s.SegmentBytes = perObject * 220 })
 		w.cfg.Cleaner = func() config.Cleaner {
@@ -287,7 +291,7 @@ func TestCostOfSkewedUpdates(t *testing.T) {
 		}
 		live := w.summary().LiveSegmentBytes
 		w.start()
-		zipf := rand.NewZipf(rand.New(rand.NewPCG(1, 2)), 1.01, 1, keys-1)
+		zipf := rand.NewZipf(rand.New(rand.NewPCG(1, 2)), 1.01, 1, uint64(keys-1))
 		order := rand.New(rand.NewPCG(3, 4)).Perm(keys)
 		for range 10 * keys / perObject {
 			var records []string
