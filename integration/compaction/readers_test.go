@@ -2,7 +2,10 @@ package compaction
 
 import (
 	"math/rand/v2"
+	"path/filepath"
 	"slices"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -44,10 +47,10 @@ func TestReadersOfACompactedLog(t *testing.T) {
 		}
 	}
 	var left []recordbatch.Batch
-	kit.Eventually(t, time.Minute, "the log is compacted", func() bool {
+	kit.Eventually(t, waitTimeout, "the log is compacted", func() bool {
 		was := len(left)
 		left = a.batches("t", 0)
-		return len(lines(t, left)) < 1000 && len(left) == was
+		return len(lines(t, left)) < 1000 && len(left) == was && !hasDeadRecords(t, left, activeBase(t, s))
 	})
 	var records []recordbatch.Record
 	empty := 0
@@ -88,6 +91,31 @@ func TestReadersOfACompactedLog(t *testing.T) {
 		a.append(again, next(l.batch.LastSequence()+1), nil)
 	}
 	require.Zero(t, s.Metric("strandline_compaction_failures_total"))
+}
+
+// activeBase returns the first offset of the active segment of the topic t.
+func activeBase(t *testing.T, s *kit.Server) cluster.Offset {
+	names, err := filepath.Glob(filepath.Join(s.Dir, "logs", "t-0", "*.log"))
+	require.NoError(t, err)
+	base, err := strconv.Atoi(strings.TrimSuffix(filepath.Base(slices.Max(names)), ".log"))
+	require.NoError(t, err)
+	return cluster.Offset(base)
+}
+
+// hasDeadRecords reports whether a tombstone or a repeated key lies below end. Another pass then follows, however long
+// the log has stood still.
+func hasDeadRecords(t *testing.T, batches []recordbatch.Batch, end cluster.Offset) bool {
+	seen := map[string]bool{}
+	for _, b := range batches {
+		for r, err := range new(recordbatch.Decoder).Records(b) {
+			require.NoError(t, err)
+			if r.Offset < end && (r.Value == nil || seen[string(r.Key)]) {
+				return true
+			}
+			seen[string(r.Key)] = true
+		}
+	}
+	return false
 }
 
 // sent is a batch and the offset that it was given.

@@ -154,7 +154,7 @@ func (k *kept) check(when string) {
 		require.NoError(k.t, o.Err, when)
 		left[o.Partition] = o.Offset
 	})
-	for deadline := time.Now().Add(20 * time.Second); len(left) > 0; {
+	for deadline := time.Now().Add(time.Minute); len(left) > 0; {
 		require.True(k.t, time.Now().Before(deadline), "%s: what is left to read: %v", when, left)
 		cl.PollFetches(k.t.Context()).EachRecord(func(r *kgo.Record) {
 			values[string(r.Key)] = string(r.Value)

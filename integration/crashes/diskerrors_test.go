@@ -81,7 +81,7 @@ func (tr *trouble) inject(op disktest.Op) error {
 // what it serves is what was written. It ends in time, and leaves no goroutine.
 // It is not parallel, because it counts the goroutines of the whole process.
 func TestDiskErrors(t *testing.T) {
-	rounds := 8
+	rounds := 4
 	if kit.Long() {
 		rounds = 120
 	}

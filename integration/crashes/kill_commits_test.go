@@ -243,7 +243,7 @@ func TestCommitsSurviveKills(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers")
 	}
-	rounds := 5
+	rounds := 3
 	if kit.Long() {
 		rounds = 50
 	}

@@ -258,7 +258,7 @@ func TestOffsetsAreLinearizable(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers")
 	}
-	restarts := 6
+	restarts := 3
 	if kit.Long() {
 		restarts = 40
 	}

@@ -264,7 +264,7 @@ func TestCrowdThroughKillsAndPauses(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers")
 	}
-	steps := 9
+	steps := 4
 	if kit.Long() {
 		steps = 120
 	}

@@ -149,7 +149,7 @@ func killConfig(addr, tier string) map[string]string {
 // A topic whose deletion was acknowledged stays away.
 func TestKill(t *testing.T) {
 	t.Parallel()
-	rounds := 14
+	rounds := len(steps) + 3
 	if kit.Long() {
 		rounds = 60
 	}

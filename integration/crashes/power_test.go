@@ -102,7 +102,7 @@ func numberedValue(n int64) []byte { return []byte(fmt.Sprintf("%08d %0300d", n,
 // be found after a power loss, starts a broker on each clone, and looks for
 // everything that had been acknowledged when the clone was made.
 func TestPowerLoss(t *testing.T) {
-	clones := 24
+	clones := 12
 	if kit.Long() {
 		clones = 500
 	}

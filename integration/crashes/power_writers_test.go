@@ -33,6 +33,11 @@ func createPlain(t *testing.T, addr, topic string, config map[string]string) {
 	}
 	_, err = kadm.NewClient(cl).CreateTopic(t.Context(), 1, 1, all, topic)
 	require.NoError(t, err)
+	// CreateTopics waits only a second for the leader, and nobody repeats a raw request.
+	kit.Eventually(t, time.Minute, topic+" is served", func() bool {
+		ends, err := kadm.NewClient(cl).ListEndOffsets(t.Context(), topic)
+		return err == nil && ends.Error() == nil
+	})
 }
 
 // writePlain writes what nothing promises to survive a power loss.

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -76,6 +78,7 @@ func (b *broker) create(topic string, partitions int32, configs map[string]strin
 	r, err := b.admin.CreateTopic(b.ctx(), partitions, 1, all, topic)
 	require.NoError(b.t, err)
 	require.NoError(b.t, r.Err)
+	awaitServed(b.t, b.Addr, topic, partitions)
 	b.acked[topic] = map[int]int64{}
 }
 
@@ -234,4 +237,19 @@ func on(fs string, set map[string]string) map[string]string {
 	}
 	maps.Copy(all, set)
 	return all
+}
+
+// awaitServed waits until a new topic's partitions have their leader. CreateTopics waits only a second for that, and
+// the clients here repeat no write.
+func awaitServed(t testing.TB, addr, topic string, partitions int32) {
+	t.Helper()
+	c := kit.Dial(t, addr)
+	defer c.Close()
+	for p := range partitions {
+		req := kit.Fetch(12, topic, p, 0, 1)
+		req.MaxWaitMillis = 0
+		kit.Eventually(t, time.Minute, topic+" is served", func() bool {
+			return c.Call(req).(*kmsg.FetchResponse).Topics[0].Partitions[0].ErrorCode == 0
+		})
+	}
 }

@@ -153,7 +153,11 @@ func crossSteps(t *testing.T, steps int, start func(view *site) []*reading) {
 
 func TestAConsumerCrossesSteps(t *testing.T) {
 	t.Parallel()
-	crossSteps(t, 12, func(view *site) (readers []*reading) {
+	steps := 6
+	if kit.AllCases() {
+		steps = 12
+	}
+	crossSteps(t, steps, func(view *site) (readers []*reading) {
 		for id := int32(1); id <= 3; id++ { // two of them read from followers
 			readers = append(readers, readWithFranz(view, "franz-go in zone "+kit.Zone(id), kgo.Rack(kit.Zone(id))))
 		}

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"strandline/integration/kit/distant"
+
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -160,7 +162,7 @@ func TestTheKeyIndexThroughATopicsLife(t *testing.T) {
 
 func TestTheKeyIndexServesBinaryKeysAndTheJournalsRecords(t *testing.T) {
 	t.Parallel()
-	store := kit.StartMinIO(t, "tier").Properties("t")
+	store := distant.Start(t).Properties()
 	store["log.remote.key.index.enable"], store["remote.journal.interval.ms"] = "true", "3600000"
 	old := startSite(t, 1, store)
 	old.CreateTopic("longs", 1, 1)

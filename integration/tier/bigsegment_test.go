@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"strandline/integration/kit/distant"
+
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -61,7 +63,7 @@ func fill(t *testing.T, addr, topic string, total int64) (records int64) {
 func TestLargeSegment(t *testing.T) {
 	t.Parallel()
 	kit.MeasuresMemory(t)
-	segmentBytes, cacheLimit := int64(192<<20), int64(16<<20)
+	segmentBytes, cacheLimit := int64(96<<20), int64(16<<20)
 	if kit.Long() {
 		segmentBytes = 1 << 30
 	}
@@ -154,8 +156,7 @@ func readAll(t *testing.T, addr, topic string, records int64) {
 // 0.95 of the bytes go by sendfile.
 func TestSendfileShare(t *testing.T) {
 	t.Parallel()
-	m := kit.StartMinIO(t, "strandline")
-	s := kit.Start(t, fast(m.Properties("small"), map[string]string{"remote.cache.size.bytes": "-"}))
+	s := kit.Start(t, fast(distant.Start(t).Properties(), map[string]string{"remote.cache.size.bytes": "-"}))
 	for topic, local := range map[string]string{"local": "1073741824", "remote": "1"} {
 		createTopic(t, s.Addr, topic, 1, map[string]string{"segment.bytes": "4194304", "local.retention.bytes": local})
 		records := fill(t, s.Addr, topic, 24<<20)

@@ -415,12 +415,16 @@ func corruptObject(f *faults) {
 	require.NoError(f.t, err)
 	require.Error(f.t, f.read("hurt", 45))
 	f.logged(keys[4], "the log names the object")
-	_, says, code := f.CLI("", "consume", "hurt", "--exit-at-end", "--timeout", "3s")
-	require.Equal(f.t, 1, code, "who reads to the end does not wait for ever in silence")
-	require.Contains(f.t, says, "REQUEST_TIMED_OUT: partition 0 has records below offset 100, but none came within 3s")
-	_, says, code = f.CLI("", "consume", "hurt", "--group", "readers", "--exit-at-end", "--timeout", "3s")
-	require.Equal(f.t, 1, code, "nor does a group")
-	require.Contains(f.t, says, "REQUEST_TIMED_OUT: partition 0 has records below offset 100, but none came within 3s")
+	const timedOut = "REQUEST_TIMED_OUT: partition 0 has records below offset 100, but none came within 3s"
+	for _, flags := range [][]string{nil, {"--group", "readers"}} {
+		args := append([]string{"consume", "hurt", "--exit-at-end", "--timeout", "3s"}, flags...)
+		// On a busy machine, the timeout can pass before the first fetch.
+		kit.Eventually(f.t, time.Minute, fmt.Sprint(args, " names the partition"), func() bool {
+			_, says, code := f.CLI("", args...)
+			require.Equal(f.t, 1, code, "who reads to the end does not wait for ever in silence")
+			return strings.Contains(says, timedOut)
+		})
+	}
 	f.check("hurt", 0, 0, 40, 1000)
 	f.check("hurt", 0, 50, 100, 1000)
 	f.check("well", 0, 0, 100, 1000)

@@ -115,6 +115,7 @@ func TestOldAndNewFormatsAcrossTheSeam(t *testing.T) {
 	b := start(t, fast(map[string]string{"compat.legacy.clients": "true"}))
 	topic := "formats"
 	b.create(topic, 1, small(16<<10, "retention.ms", "-1"))
+	awaitServed(t, b.Addr, topic, 1)
 	c := kit.Dial(t, b.Addr)
 	var want []kept
 	end := int64(0)
@@ -167,6 +168,7 @@ func TestLogAppendTimeAcrossTheSeam(t *testing.T) {
 			b := &broker{Server: b.Server, t: t, cl: b.cl, admin: b.admin}
 			topic := "stamped-" + compression
 			b.create(topic, 1, small(8<<10, "message.timestamp.type", "LogAppendTime", "compression.type", compression))
+			awaitServed(t, b.Addr, topic, 1)
 			c := kit.Dial(t, b.Addr)
 			var stamps []int64 // by offset
 			for round := range int64(30) {

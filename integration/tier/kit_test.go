@@ -305,3 +305,18 @@ func small(n int, more ...string) map[string]string {
 	}
 	return c
 }
+
+// awaitServed waits until a new topic's partitions have their leader. CreateTopics waits only a second for that, and
+// nobody repeats a raw request.
+func awaitServed(t testing.TB, addr, topic string, partitions int32) {
+	t.Helper()
+	c := kit.Dial(t, addr)
+	defer c.Close()
+	for p := range partitions {
+		req := kit.Fetch(12, topic, p, 0, 1)
+		req.MaxWaitMillis = 0
+		kit.Eventually(t, time.Minute, topic+" is served", func() bool {
+			return c.Call(req).(*kmsg.FetchResponse).Topics[0].Partitions[0].ErrorCode == 0
+		})
+	}
+}

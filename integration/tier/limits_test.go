@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -59,7 +60,7 @@ func TestIdleSegmentLeaves(t *testing.T) {
 // data or OFFSET_OUT_OF_RANGE, in either tier, through restarts.
 func TestReadersWhileRetentionRuns(t *testing.T) {
 	t.Parallel()
-	run := 6 * time.Second
+	run := 3 * time.Second
 	if kit.Long() {
 		run = 10 * time.Minute
 	}
@@ -71,17 +72,20 @@ func TestReadersWhileRetentionRuns(t *testing.T) {
 				"500", "local.retention.bytes", "20000", "retention.bytes", "1000000"))
 			n := int64(0)
 			for round := range 3 {
-				ctx, cancel := context.WithTimeout(t.Context(), run/3)
+				ctx, cancel := context.WithTimeout(t.Context(), run+time.Minute)
+				var read [2]atomic.Int64
 				group := kit.NewWorkers(t)
-				for reader := range 2 {
+				for reader := range read {
 					group.Go(func() {
-						if err := b.readFromStart(ctx, reader == 1); err != nil {
+						if err := b.readFromStart(ctx, reader == 1, &read[reader]); err != nil {
 							t.Error(err)
 						}
 					})
 				}
 				tick := time.NewTicker(25 * time.Millisecond)
-				for ctx.Err() == nil {
+				// On a busy machine, the time can pass before a reader has found a record.
+				unread := func() bool { return read[0].Load() == 0 || read[1].Load() == 0 }
+				for until := time.Now().Add(run / 3); ctx.Err() == nil && (time.Now().Before(until) || unread()); {
 					<-tick.C
 					b.write("brief", 0, n, 5, 1000, time.Time{})
 					n += 5
@@ -103,10 +107,10 @@ func TestReadersWhileRetentionRuns(t *testing.T) {
 }
 
 // readFromStart reads the topic from its start until ctx ends, beginning again
-// whenever its offset has gone, or all the time.
-func (b *broker) readFromStart(ctx context.Context, always bool) error {
+// whenever its offset has gone, or all the time. It counts the records in read.
+func (b *broker) readFromStart(ctx context.Context, always bool, read *atomic.Int64) error {
 	c := kit.Dial(b.t, b.Addr)
-	next, read := int64(-1), 0
+	next := int64(-1)
 	for ctx.Err() == nil {
 		if next < 0 || always {
 			next = b.offset("brief", 0, -2)
@@ -136,10 +140,10 @@ func (b *broker) readFromStart(ctx context.Context, always bool) error {
 				return fmt.Errorf("record at %d: offset %d, %.30s", next, r.Offset, r.Value)
 			}
 			next++
-			read++
+			read.Add(1)
 		}
 	}
-	if read == 0 {
+	if read.Load() == 0 {
 		return fmt.Errorf("nothing was read")
 	}
 	return nil

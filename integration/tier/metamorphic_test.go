@@ -101,6 +101,7 @@ func play(t *testing.T, m *kit.MinIO, v variant, ops []operation) ([2]seen, erro
 	s.MustStart()
 	defer s.Kill()
 	createTopic(t, s.Addr, "m", 2, configs)
+	awaitServed(t, s.Addr, "m", 2)
 	c := kit.Dial(t, s.Addr)
 	for i, op := range ops {
 		if v.restarts > 0 && i > 0 && i%(len(ops)/(v.restarts+1)) == 0 {
