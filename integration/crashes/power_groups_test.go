@@ -313,7 +313,8 @@ func TestCommitsSurvivePowerLoss(t *testing.T) {
 	r := rand.New(rand.NewPCG(kit.Seed(t), 11))
 	total := map[string]int{}
 	// On a busy machine it takes more runs until every kind of change has happened.
-	for done := 0; done < clones || (done < max(160, 4*clones) && slices.Contains(slices.Collect(maps.Values(total)), 0)); {
+	most := max(160, 4*clones)
+	for done := 0; done < clones || (done < most && slices.Contains(slices.Collect(maps.Values(total)), 0)); {
 		const n = 10
 		groupsRun(t, rand.New(rand.NewPCG(r.Uint64(), 1)), n, total)
 		done += n
