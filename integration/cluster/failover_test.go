@@ -192,7 +192,8 @@ func TestRollingRestartPacedByReadyz(t *testing.T) {
 	var acked []string
 	stop, done := make(chan struct{}), make(chan error, 1)
 	go func() {
-		for {
+		// The pace leaves the processors to the node that restarts.
+		for pace := time.Tick(10 * time.Millisecond); ; <-pace {
 			value := fmt.Sprint(len(acked))
 			err := client.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte(value)}).FirstErr()
 			acked = append(acked, value)

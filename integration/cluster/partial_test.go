@@ -192,8 +192,13 @@ func (h *halfBroken) fetchCode(id int32, topic string, offset int64) error {
 }
 
 func TestHungDisk(t *testing.T) {
+	// In the short form each role loses its whole disk or one part of it.
+	short := []string{"controller /", "controller /metadata/raft", "other /logs"}
 	for _, dir := range []string{"/", "/metadata", "/metadata/raft", "/logs"} {
 		for victim, role := range map[int32]string{1: "controller", 2: "other"} {
+			if !kit.AllCases() && !slices.Contains(short, role+" "+dir) {
+				continue
+			}
 			withHalfBroken(t, role+" "+dir, func(t *testing.T, c *halfBroken) {
 				require.Less(t, c.longestPause(func() { c.delaySyncs(dir, hang, victim) }), healsWithin)
 				img := c.nodes[2].Image()

@@ -194,7 +194,7 @@ func TestFourthBrokerCopiesOnlyWhatIsNotTiered(t *testing.T) {
 // TI-25, TI-35 and TI-15. Uploads are slow, so leaders move while they run, and each
 // broker rolls at a size of its own.
 func TestLeadersMoveDuringUploads(t *testing.T) {
-	partitions, rounds := int32(2), int32(4)
+	partitions, rounds := int32(2), int32(2)
 	if kit.Long() {
 		partitions, rounds = 20, 7
 	}

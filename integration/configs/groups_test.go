@@ -158,11 +158,14 @@ func codes(t *testing.T, want *kerr.Error, code int16) {
 	require.ErrorIs(t, kerr.ErrorForCode(code), want)
 }
 
+// withDefaults is a server that the rows of TestNodeKeys share. They change nothing on it.
+var withDefaults *running
+
 // bound shows that a group may have a value because of a broker's key alone.
 func bound(broker, group string) func(t *testing.T) {
 	return func(t *testing.T) {
-		codes(t, nil, withGroups(t, broker).alter(ofGroup, "g", group).ErrorCode)
-		codes(t, kerr.InvalidConfig, withGroups(t).alter(ofGroup, "g", group).ErrorCode)
+		codes(t, nil, with(t, broker).alter(ofGroup, "g", group).ErrorCode)
+		codes(t, kerr.InvalidConfig, withDefaults.to(t).alter(ofGroup, "g", group).ErrorCode)
 	}
 }
 
@@ -170,7 +173,8 @@ func bound(broker, group string) func(t *testing.T) {
 // not wait for more members unless they say so.
 func withGroups(t *testing.T, settings ...string) *running {
 	t.Helper()
-	n := with(t, append([]string{"group.initial.rebalance.delay.ms=0"}, settings...)...)
+	base := []string{"group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1"}
+	n := with(t, append(base, settings...)...)
 	n.coordinated()
 	return n
 }

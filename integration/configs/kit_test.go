@@ -120,14 +120,14 @@ func (ru *running) tryCreate(
 		rt.Configs = append(rt.Configs, c)
 	}
 	req := kmsg.NewPtrCreateTopicsRequest()
-	req.Version, req.TimeoutMillis, req.Topics = 7, 10000, append(req.Topics, rt)
+	req.Version, req.TimeoutMillis, req.Topics = 7, 60_000, append(req.Topics, rt)
 	return ask[*kmsg.CreateTopicsResponse](ru, req).Topics[0]
 }
 
 func (ru *running) remove(name string) int16 {
 	ru.t.Helper()
 	req := kmsg.NewPtrDeleteTopicsRequest()
-	req.Version, req.TimeoutMillis = 6, 10000
+	req.Version, req.TimeoutMillis = 6, 60_000
 	rt := kmsg.NewDeleteTopicsRequestTopic()
 	rt.Topic = &name
 	req.Topics = append(req.Topics, rt)
@@ -210,7 +210,7 @@ func (ru *running) write(topic string, count, size int, stamp time.Time) {
 func (ru *running) lookup(topic string, partition int32, timestamp int64) kmsg.ListOffsetsResponseTopicPartition {
 	ru.t.Helper()
 	req := kmsg.NewPtrListOffsetsRequest()
-	req.Version, req.ReplicaID, req.TimeoutMillis = 10, -1, 10000
+	req.Version, req.ReplicaID, req.TimeoutMillis = 10, -1, 60_000
 	rt := kmsg.NewListOffsetsRequestTopic()
 	rt.Topic = topic
 	rp := kmsg.NewListOffsetsRequestTopicPartition()

@@ -388,6 +388,7 @@ func TestNodeKeys(t *testing.T) {
 				"a broker key without a row: show its effect, or say with ignored(...) why it has none")
 		}
 	}
+	withDefaults = start(t)
 	for name, row := range rows {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -16,7 +17,8 @@ import (
 var readCommitted = kgo.FetchIsolationLevel(kgo.ReadCommitted())
 
 func (s side) transactional(topic string) *kgo.Client {
-	return s.Client(kgo.TransactionalID("shop"), kgo.DefaultProduceTopic(topic))
+	return s.Client(kgo.TransactionalID("shop"), kgo.DefaultProduceTopic(topic),
+		kgo.TransactionTimeout(10*kit.ClusterTimeout))
 }
 
 func (s side) openTransaction(topic, value string) *kgo.Client {
@@ -57,10 +59,13 @@ func TestGroupsAndProducersContinueAfterAPromotion(t *testing.T) {
 	here.awaitGroup("early", mirror.GroupMoved)
 
 	here.awaitTopic("orders", mirror.TopicCaughtUp)
-	here.refuses("mirror promote old --execute --timeout 3s", "open transaction")
+	kit.Eventually(t, kit.ClusterTimeout, "an attempt names the transaction", func() bool { // and not its own timeout
+		_, stderr := here.exits(1, "mirror promote old --execute --timeout 3s")
+		return strings.Contains(stderr, "open transaction")
+	})
 	here.requireReadOnly("orders")
 
-	require.NoError(t, open.EndTransaction(ctx, kgo.TryCommit))
+	require.NoError(t, open.EndTransaction(t.Context(), kgo.TryCommit))
 	source.commit("late", "orders", 1)
 	p := here.promotion(0, "promote old --execute --timeout 1m")
 	require.True(t, p.Done && has(p.Notes, "group-has-moved"), "%+v", p)

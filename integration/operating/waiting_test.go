@@ -36,11 +36,13 @@ func TestWaitingForMoves(t *testing.T) {
 		require.Equal(t, 1, code, stderr)
 		return strings.Contains(stderr, "no progress for 1s; the rebalance is NOT complete")
 	})
-	require.EqualValues(t, 1<<10, d.status().Moves.Rate, "a command without --rate keeps it")
+	// A status has no moves if the controller answers late.
+	hasRate := func(s report.Cluster) bool { return s.Moves != nil && s.Moves.Rate == 1<<10 }
+	d.awaitStatus("a command without --rate has kept it", hasRate)
 
 	// The new rate shows that the command has begun to wait.
 	wait := d.begin("cluster rebalance --execute --rate 2KiB")
-	d.awaitStatus("the command waits", func(s report.Cluster) bool { return s.Moves.Rate == 2<<10 })
+	d.awaitStatus("the command waits", func(s report.Cluster) bool { return s.Moves != nil && s.Moves.Rate == 2<<10 })
 	require.JSONEq(t, `{"cancelled":true}`, d.run("cluster rebalance --cancel -o json"))
 	out, code := wait()
 	require.Equal(t, 1, code, out)

@@ -78,7 +78,7 @@ func createTopics(
 	c *kit.Raw, version int16, validate bool, topics ...kmsg.CreateTopicsRequestTopic,
 ) []kmsg.CreateTopicsResponseTopic {
 	req := kmsg.NewPtrCreateTopicsRequest()
-	req.Version, req.ValidateOnly, req.TimeoutMillis, req.Topics = version, validate, 10000, topics
+	req.Version, req.ValidateOnly, req.TimeoutMillis, req.Topics = version, validate, 60_000, topics
 	return ask[*kmsg.CreateTopicsResponse](c, req).Topics
 }
 

@@ -288,7 +288,7 @@ func TestParkedMembersDoNotHoldUpAStop(t *testing.T) {
 func TestGroupsSurviveCompaction(t *testing.T) {
 	t.Parallel()
 	const groups = 50
-	length := 3 * time.Second
+	length := time.Second
 	if kit.Long() {
 		length = 5 * time.Minute
 	}

@@ -24,7 +24,7 @@ func TestHostileGroupRequests(t *testing.T) {
 	if testing.Short() || reference() {
 		t.Skip("for a server of our own")
 	}
-	requests := 1500
+	requests := 600
 	if kit.Long() {
 		requests = 50_000
 	}

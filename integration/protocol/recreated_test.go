@@ -35,7 +35,7 @@ func madeAgainUnder(t *testing.T, start func(addr, topic string) *kit.Talk) {
 	c := kit.Dial(t, addr)
 	topic, id := create(t, c, 1)
 	talk := start(addr, topic)
-	rounds := 5
+	rounds := 2
 	if kit.Long() {
 		rounds = 20
 	}

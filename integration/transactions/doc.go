@@ -2,7 +2,7 @@
 // requests, client libraries and tools. `make test-long SUITE=transactions` runs the full
 // forms.
 //
-// TestPipelineThroughKills consumes, transforms and produces through 20 kills of clients
+// TestPipelineThroughKills consumes, transforms and produces through 10 kills of clients
 // and brokers. Its long form has 200 kills, and 100 with the consumer group protocol.
 //
 // TestClientsGoOnWhileEachBrokerIsKilled and TestClientsOnALoneBroker use Java and

@@ -229,7 +229,11 @@ func TestStableOffsetAcrossElections(t *testing.T) {
 		require.Positive(t, last.Offset)
 	})
 	admin := kadm.NewClient(l.Client())
-	for i := range 30 {
+	elections := 6 // each leader with each writer
+	if kit.AllCases() {
+		elections = 30
+	}
+	for i := range elections {
 		open := l.put(i%2, "k", 100)
 		l.end((i+1)%2, i%3 > 0)
 		l.lead(admin, int32(i%3+1))

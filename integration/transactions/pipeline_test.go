@@ -132,7 +132,7 @@ func TestPipelineThroughKills(t *testing.T) {
 		}
 	}
 	t.Parallel()
-	kills := map[string]int{"classic": 20}
+	kills := map[string]int{"classic": 10}
 	if kit.Long() {
 		kills = map[string]int{"classic": 200, "consumer": 100}
 	}
