@@ -119,7 +119,7 @@ func TestATopicShowsItsYearAndWhatALowerRetentionDeletes(t *testing.T) {
 	require.Equal(t, before.sum(remoteBytes), before.RemoteOnlyBytes)
 	remoteOnly := units.Bytes(before.RemoteOnlyBytes)
 	require.Regexp(t,
-		fmt.Sprintf("\n%s .* %s +%s +%s\n", name, ago(360).Format(time.RFC3339), ago(3).Format(time.RFC3339), remoteOnly),
+		fmt.Sprintf("\n%s .* %s +%s +%s\n", name, ago(360).Format(time.DateOnly), ago(3).Format(time.RFC3339), remoteOnly),
 		cli(t, c, "topic", "list", "-l"))
 
 	b := browse(t, c.Node(2))

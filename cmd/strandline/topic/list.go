@@ -146,20 +146,12 @@ func historyCells(h ops.History) string {
 	if h.Unknown != "" {
 		return "\t?\t?\t-"
 	}
-	date := func(ms output.OptionalInt) string {
-		if !ms.OK {
-			return "-"
-		}
-		return ops.TimeText(ms.N)
+	oldest, onDisks := "-", "-"
+	if h.OldestMs.OK { // the time is often only a bound, which `topic describe` has the room to explain
+		oldest = time.UnixMilli(h.OldestMs.N).UTC().Format(time.DateOnly)
 	}
-	oldest := date(h.OldestMs)
-	switch {
-	case h.OldestOrLater && h.OldestOrEarlier:
-		oldest += "~"
-	case h.OldestOrEarlier:
-		oldest += "-"
-	case h.OldestOrLater:
-		oldest += "+"
+	if h.OnDisksSinceMs.OK {
+		onDisks = ops.TimeText(h.OnDisksSinceMs.N)
 	}
-	return "\t" + oldest + "\t" + date(h.OnDisksSinceMs) + "\t" + sizeCell(h.RemoteOnlyBytes)
+	return "\t" + oldest + "\t" + onDisks + "\t" + sizeCell(h.RemoteOnlyBytes)
 }
