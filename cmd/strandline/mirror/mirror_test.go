@@ -96,6 +96,15 @@ problem: d exists
 `, out.String())
 }
 
+func TestAnArchiveDoesNotAskItsGroupsToMove(t *testing.T) {
+	var out strings.Builder
+	printGroups(&out, mirror.Status{
+		Settings: &mirror.Settings{OwnRetention: true},
+		Groups:   []mirror.GroupStatus{{Name: "idle", State: mirror.GroupEqual, Partitions: 1}},
+	})
+	require.Contains(t, out.String(), "idle\tequal\t1\tup to date\n")
+}
+
 func TestPromoteWaitsOnlyWhileThatCanHelp(t *testing.T) {
 	behind := mirror.Promotion{
 		Topics:    []mirror.TopicStatus{{Lag: 5, LagSeconds: 2}},

@@ -231,7 +231,8 @@ func (p *promotion) text(result mirror.Promotion) string {
 	var text strings.Builder
 	w := tabwriter.NewWriter(&text, 0, 4, 2, ' ', 0)
 	printTopics(w, result.Topics)
-	printGroups(w, result.Groups, result.Notes)
+	// The settings are left out, because at a promotion an archive's groups move too.
+	printGroups(w, mirror.Status{Groups: result.Groups, Notes: result.Notes})
 	fmt.Fprintln(w)
 	printReasons(w, result.Topics)
 	if p.failover {

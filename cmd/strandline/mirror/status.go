@@ -79,7 +79,7 @@ func printMirrors(out io.Writer, mirrors []mirror.Status, withPartitions bool) e
 		if withPartitions && len(m.Topics) > 0 {
 			printPartitions(w, m.Topics[0].Partitions)
 		}
-		printGroups(w, m.Groups, m.Notes)
+		printGroups(w, m)
 		var remarks strings.Builder
 		printReasons(&remarks, m.Topics)
 		printFindings(&remarks, "problem", m.Problems)
@@ -126,12 +126,12 @@ func printPartitions(w io.Writer, partitions []mirror.PartitionLag) {
 	}
 }
 
-func printGroups(w io.Writer, groups []mirror.GroupStatus, notes []finding.Finding) {
-	if len(groups) > 0 {
+func printGroups(w io.Writer, m mirror.Status) {
+	if len(m.Groups) > 0 {
 		fmt.Fprintln(w, "\ngroup\toffsets\tpartitions\tnote")
 	}
-	for _, g := range groups {
-		fmt.Fprintf(w, "%s\t%s\t%d\t%s\n", output.SafeName(g.Name), g.State, g.Partitions, ops.GroupAdvice(g, notes))
+	for _, g := range m.Groups {
+		fmt.Fprintf(w, "%s\t%s\t%d\t%s\n", output.SafeName(g.Name), g.State, g.Partitions, ops.GroupAdvice(g, m))
 	}
 }
 
