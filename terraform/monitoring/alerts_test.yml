@@ -662,7 +662,7 @@ tests:
           - exp_labels: {severity: warning, job: strandline, group: slow, topic: t}
             exp_annotations:
               summary: "Group slow lags by over three quarters of the retention of t, which may delete records that it has not read."
-              remedy: "Raise retention.ms with `strandline topic alter`, and start more or faster consumers. If the group has left the topic, run `strandline group delete-offsets GROUP --topic TOPIC`."
+              remedy: "Raise retention.ms with `strandline topic alter`, and start more or faster consumers. If the group has left the topic, run `strandline group delete-offsets GROUP --topic TOPIC`. Retention goes by timestamps, so new records with old timestamps count too. A slow replay from the tier can fire the alert briefly."
       - {alertname: StrandlineGroupNearRetention, eval_time: 160m, exp_alerts: []}
 
   - name: only a share that falls through commits is a replay
