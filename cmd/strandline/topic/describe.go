@@ -230,7 +230,7 @@ func printReads(w io.Writer, p *report.PartitionState) {
 
 var attachModeTexts = map[config.AttachMode]string{
 	config.AttachFollowed: "read-only, and follows the source's uploads, retention and compaction",
-	config.AttachFrozen:   "read-only, and never changes",
+	config.AttachFrozen:   "read-only, and gets no new records; what the source erases or deletes can disappear here too",
 	config.AttachBranch:   "no retention or compaction runs; if a disk fills, add room, or else delete the oldest records with `strandline topic trim`",
 }
 
