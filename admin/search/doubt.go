@@ -1,6 +1,7 @@
 package search
 
 import (
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
@@ -109,6 +110,16 @@ func (s *Search) Failure() error {
 		}
 	}
 	return nil
+}
+
+// UnspacedHex returns the bytes of a text that may be hex without spaces, if the search has found nothing. Such a text
+// is not read as hex, and is no Failure: the number 3132 looks the same, and must not find or erase the key 12.
+func (s *Search) UnspacedHex(text string) []byte {
+	spelled, err := hex.DecodeString(text)
+	if err != nil || len(spelled) < 2 || s.found {
+		return nil
+	}
+	return spelled
 }
 
 // AbsentFields returns the paths of the conditions for which no record has had a value. Such a path may be mistyped,

@@ -77,3 +77,21 @@ func TestAConditionThatMeansSomethingElseFails(t *testing.T) {
 		require.Equal(t, text == "stat=paid" || text == "first name=Bob", len(s.AbsentFields()) == 1, text)
 	}
 }
+
+func TestAMissOfHexWithoutSpacesNamesTheBytes(t *testing.T) {
+	for text, want := range map[string][]byte{
+		"6162":  []byte("ab"),
+		"61 62": nil,
+		"61":    nil,
+		"616":   nil,
+		"cafe":  nil, // it is found as text
+		"other": nil,
+	} {
+		s, err := New("exact", []string{text}, nil)
+		require.NoError(t, err)
+		s.Matches([]byte("ab"), nil, nil)
+		s.Matches([]byte("cafe"), nil, nil)
+		require.NoError(t, s.Failure(), text)
+		require.Equal(t, want, s.UnspacedHex(text), text)
+	}
+}
