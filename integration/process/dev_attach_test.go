@@ -172,6 +172,24 @@ func TestDevAttachesBeforeItIsReadyAndShowsTheState(t *testing.T) {
 	require.Contains(t, s.Log(), "attached already, as followed")
 }
 
+func TestDevKeepsTheTimeOfAFrozenView(t *testing.T) {
+	t.Parallel()
+	source, store := startSource(t)
+	s, _ := newDev(t, "--attach", store, "--as-of", "now", "--data-dir", t.TempDir())
+	s.MustStart()
+	source.feed("orders", 3, 4, 5)
+	source.flush()
+	s.Restart(false)
+	require.Len(t, shell{s, t}.everything("orders"), 12)
+	require.Contains(t, s.Log(), "--as-of keeps its time from the first start")
+
+	require.Zero(t, s.Stop())
+	s.Flags[slices.Index(s.Flags, "now")] = justNow(t)
+	s.Spawn()
+	require.Equal(t, 1, s.Wait(time.Minute))
+	require.Contains(t, s.Log(), "attached already, as frozen")
+}
+
 func TestDevAttachesABranchAndKeepsItsRecords(t *testing.T) {
 	t.Parallel()
 	source, store := startSource(t)

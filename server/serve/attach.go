@@ -56,13 +56,17 @@ func (n *Node) startFollower(context.Context) error {
 // attachAtStart carries out Config.Attach. If an earlier start has done that, a failure is only a warning. The source
 // may since have deleted or replaced a topic, and that must not lock the user out of the data here.
 func (n *Node) attachAtStart(ctx context.Context) error {
-	r, logger := n.cfg.Attach, n.cfg.Logger
-	if r == nil {
+	if n.cfg.Attach == nil {
 		return nil
+	}
+	r, logger := n.cfg.Attach.AtEarlierStart(n.meta.Image()), n.cfg.Logger
+	if r.AsOfMs != n.cfg.Attach.AsOfMs {
+		logger.Warn("--as-of keeps its time from the first start; for another time, use a new --data-dir",
+			"as_of", time.UnixMilli(r.AsOfMs).UTC())
 	}
 	again := r.WasAttached(n.meta.Image())
 	logger.Info("attaching", "store", n.store.Location())
-	plan, err := n.recoveries.AttachAndWait(ctx, *r)
+	plan, err := n.recoveries.AttachAndWait(ctx, r)
 	if plan != nil {
 		for _, loss := range plan.Lost {
 			logger.Warn("the attachment has a loss", "reason", loss.Text)

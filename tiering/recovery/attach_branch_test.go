@@ -26,6 +26,18 @@ func (w *world) beginBranch(names ...string) {
 	}
 }
 
+func TestOnlyARelativeTimeYieldsToThatOfAnEarlierStart(t *testing.T) {
+	w := newWorld(t, "view", 1, nil)
+	w.create("orders", 1, map[string]string{config.AttachModeKey: string(config.AttachFrozen), config.AttachAsOfKey: "5"})
+	for want, r := range map[int64]Request{
+		5: {AsOfMs: 9, AsOfIsRelative: true},
+		7: {AsOfMs: 7},
+		8: {AsOfMs: 8, AsOfIsRelative: true, Names: []string{"other"}},
+	} {
+		require.Equal(t, want, r.AtEarlierStart(w.img).AsOfMs)
+	}
+}
+
 func sourceOfBranches(t *testing.T) *world {
 	source := newWorld(t, "source", 1, nil)
 	source.create("a", 1, nil)

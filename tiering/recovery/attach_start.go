@@ -29,6 +29,17 @@ func (s *Service) AttachAndWait(ctx context.Context, r Request) (*Plan, error) {
 	return run.Plan, nil
 }
 
+// AtEarlierStart returns r with the time at which an earlier start has attached r's topics, if r's time is relative.
+// Such a time differs at each start, and an attached topic cannot change its time.
+func (r Request) AtEarlierStart(img *image.Image) Request {
+	for t := range img.Topics() {
+		if r.AsOfIsRelative && t.AttachedAsOfMs() != 0 && r.concerns(t.Name, t.ID) {
+			r.AsOfMs = t.AttachedAsOfMs()
+		}
+	}
+	return r
+}
+
 // WasAttached reports whether an earlier run has finished an attachment like r: the named topics, or else all attached
 // ones, are served in its mode and as of its time. The source may have more topics by now.
 func (r Request) WasAttached(img *image.Image) bool {

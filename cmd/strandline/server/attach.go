@@ -51,6 +51,8 @@ func (a *attachFlags) parse(cmd *cobra.Command, dev bool) (_ *recovery.Request, 
 		if a.request.AsOfMs, err = recovery.ParseAsOf(a.asOf); err != nil {
 			return nil, usage.Errorf("--as-of %s: %w", output.ShellQuote(a.asOf), err)
 		}
+		_, notAbsolute := quantity.ParseTime(a.asOf)
+		a.request.AsOfIsRelative = notAbsolute != nil
 	}
 	return &a.request, nil
 }
