@@ -77,7 +77,9 @@ func (b BadObject) Remedy() string {
 	case b.attached:
 		return fmt.Sprintf(
 			"offsets %d to %d cannot be served. The object is the source's, which keeps what it no longer needs at most for its remote.recovery.window.ms. "+
-				"Consumers can seek to offset %d, or attach a new cluster to a later time or to a copy of the store",
+				"If the source has both erased and trimmed records of the object, a branch gets the rest back by `strandline topic trim` "+
+				"on this partition with the source's log start offset, which the broker's log names. "+
+				"Otherwise consumers can seek to offset %d, or attach a new cluster to a later time or to a copy of the store",
 			b.Segment.Base,
 			b.Segment.End-1,
 			b.Segment.End,
