@@ -345,6 +345,9 @@ func (w *world) submit(ctx context.Context, req request.Request) (request.Result
 		}
 	case request.SyncMirrorTopics:
 		assert.Empty(w.t, req.Topics)
+		if req.SetsCoverage {
+			w.apply(image.MirrorCoverageRecord(req.Mirror, req.Coverage))
+		}
 		for _, id := range slices.Concat(req.DeletedAtSource, req.BackAtSource) {
 			w.apply(w.Image().DeletedAtSourceRecords(id, slices.Contains(req.DeletedAtSource, id))...)
 		}

@@ -126,3 +126,49 @@ func TestAReadThatMayTouchAGapFails(t *testing.T) {
 	require.Contains(t, plan+refusal, "9 to 11 of partition 0")
 	require.Contains(t, plan+refusal, firstOffsets)
 }
+
+func TestAnArchiveNamesTheGapsOfATopicThatIsYoungerThanItself(t *testing.T) {
+	t.Parallel()
+	const partitions = 70 // their gaps do not fit the saved settings of a deleted topic
+	store := "file://" + t.TempDir()
+	source := start(t, 1)
+	archive := start(t, 1, "remote.store.url="+store, "log.retention.ms=-1", "remote.recovery.window.ms=3600000")
+	createTrimmed := func(topic string, partitions int) {
+		source.run(fmt.Sprintf("topic create %s --partitions %d", topic, partitions))
+		var lines strings.Builder
+		for n := range 2 * partitions {
+			fmt.Fprintf(&lines, `{"partition": %d, "value": "v"}`+"\n", n/2)
+		}
+		source.pipe(lines.String(), "produce "+topic+" --input json")
+		source.run("topic trim " + topic + " --before 1 --execute")
+	}
+	gapsOf := func(topic string) int {
+		for _, status := range archive.awaitTopic(topic, mirror.TopicCaughtUp).Topics {
+			if status.Name == topic {
+				return len(status.GapsInLog())
+			}
+		}
+		return -1
+	}
+	createTrimmed("older", 1)
+	createTrimmed("excluded", 1)
+	archive.create(source, "--own-retention --exclude excluded")
+	require.Zero(t, gapsOf("older"))
+	archive.await("a whole round has ended", func(m mirror.Status) bool { return !m.CheckedAt.IsZero() })
+
+	archive.Node(1).Stop()
+	createTrimmed("younger", partitions)
+	archive.Node(1).MustStart()
+	require.Equal(t, partitions, gapsOf("younger"))
+	archive.run("mirror alter old --exclude none")
+	require.Zero(t, gapsOf("excluded"))
+
+	archive.run("mirror delete old")
+	archive.run("tier flush")
+	asOf := time.Now().UTC().Format(time.RFC3339Nano)
+	archive.run("topic delete younger")
+	archive.run("tier flush") // the backup now knows the topic only as a deleted one
+	plan, refusal := archive.exits(1,
+		"topic restore younger --as-of "+asOf+" --to again --execute --set remote.store.url="+store)
+	require.Contains(t, plan+refusal, "0 to 0 of partition 0")
+}

@@ -223,7 +223,8 @@ type DeletedTopic struct {
 	// EmptyPartitions is the partition count of a topic that had uploaded nothing, and so has left no tombstone in the
 	// catalog. It is 0 for any other topic, and if a release up to 0.13 wrote the entry.
 	EmptyPartitions int32 `json:"emptyPartitions,omitempty"`
-	// Skipped holds, by partition, the offsets that a mirror never copied. It is left out if the entry has no room.
+	// Skipped holds, by partition, the offsets that a mirror never copied. DeletedTopics always fills it, because the
+	// partitions keep their SkippedOffsets. The stored entry has a copy if there is room, which release 0.17 reads.
 	Skipped map[int32]request.SkippedOffsets `json:"skipped,omitempty"`
 }
 
@@ -242,12 +243,16 @@ func (i *Image) RemembersDeletion(id cluster.TopicID) bool {
 // DeletedTopics yields the remembered deleted topics that have not been recovered, in a stable order.
 func (i *Image) DeletedTopics() iter.Seq2[cluster.TopicID, DeletedTopic] {
 	return func(yield func(cluster.TopicID, DeletedTopic) bool) {
+		skipped := i.skippedOffsetsOfDeletedTopics()
 		for _, key := range slices.Sorted(maps.Keys(i.configs[deletedTopicsPseudoBroker])) {
 			var t DeletedTopic
 			id, err := cluster.ParseUUID(key)
 			if _, exists := i.TopicByID(cluster.TopicID(id)); exists || err != nil ||
 				json.Unmarshal([]byte(i.configs[deletedTopicsPseudoBroker][key]), &t) != nil {
 				continue
+			}
+			if t.Skipped == nil {
+				t.Skipped = skipped[cluster.TopicID(id)]
 			}
 			if !yield(cluster.TopicID(id), t) {
 				return
@@ -286,12 +291,17 @@ func (i *Image) DeletedTopicRecords(
 		if windowMs > 0 && t.Tiered && !hasUploads(t) {
 			deleted.EmptyPartitions = int32(len(t.Partitions))
 		}
+		hasGaps := deleted.Skipped != nil
 		text, _ := json.Marshal(deleted) // the type always encodes
 		if len(text) > maxDeletedTopicBytes {
 			deleted.Skipped = nil
 			text, _ = json.Marshal(deleted)
 		}
-		if windowMs > 0 && t.Tiered && len(notes) < maxRememberedDeletedTopics && len(text) <= maxDeletedTopicBytes {
+		fits := len(notes) < maxRememberedDeletedTopics && len(text) <= maxDeletedTopicBytes
+		if hasGaps { // without its entry, the topic would return as a complete one
+			fits = len(text) <= configRecordSplitBytes/2
+		}
+		if windowMs > 0 && t.Tiered && fits {
 			notes[cluster.UUID(t.ID).String()] = string(text)
 		}
 	}
