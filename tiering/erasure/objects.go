@@ -66,8 +66,10 @@ func (s *Service) objectsOf(tp cluster.TopicPartition, w Work) iter.Seq2[Object,
 }
 
 func (s *Service) keepsDeletedTopic(name string) bool {
-	for id, t := range s.cfg.Image().DeletedTopics() {
-		if t.Name == name && time.Since(time.UnixMilli(t.DeletedMs)) < s.cfg.Window(cluster.TopicPartition{Topic: id}) {
+	img := s.cfg.Image()
+	window := img.RecoveryWindow(s.cfg.StaticWindow) // a deleted topic has the whole window, also the default one
+	for _, t := range img.DeletedTopics() {
+		if t.Name == name && time.Since(time.UnixMilli(t.DeletedMs)) < window {
 			return true
 		}
 	}

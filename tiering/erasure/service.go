@@ -39,8 +39,10 @@ type Config struct {
 
 	Store  objstore.Store
 	Layout func(context.Context) (manifest.Layout, error)
-	// Window returns the recovery window that covers a partition now.
+	// Window returns the recovery window that covers a partition of an existing topic now.
 	Window func(cluster.TopicPartition) time.Duration
+	// StaticWindow is this broker's own remote.recovery.window.ms.
+	StaticWindow time.Duration
 	// HurryJournal has the journal's needless objects deleted now, if that is this broker's job.
 	HurryJournal func()
 

@@ -281,3 +281,18 @@ func TestBrokersNameTheirCopies(t *testing.T) {
 		require.True(t, copies()[0].Unseen && copies()[1].Unseen)
 	})
 }
+
+func TestAPlanNamesADeletedNamesakeWithinTheDefaultWindow(t *testing.T) {
+	inWorld(t, 0, func(t *testing.T, w *world) {
+		w.cfg.StaticWindow = config.DefaultRecoveryWindow // no trim has opened it, so Window is 0
+		hasNamesake := func() bool { return ask[Plan](w, PlanPath, Request{}).Result.HasNamesake }
+		require.False(t, hasNamesake())
+
+		deleted := []*image.Topic{{ID: cluster.TopicID(cluster.NewUUID()), Name: "t", Tiered: true}}
+		w.images.Apply(w.images.Image().DeletedTopicRecords(deleted,
+			time.Now().UnixMilli(), w.cfg.StaticWindow.Milliseconds(), func(*image.Topic) bool { return true })...)
+		require.True(t, hasNamesake())
+		time.Sleep(config.DefaultRecoveryWindow)
+		require.False(t, hasNamesake())
+	})
+}
