@@ -173,7 +173,9 @@ func (p *Plan) findGaps(now present) mirror.Gaps {
 // addGaps counts an archive's gaps among the returning offsets as losses. The new topic would look complete.
 func (p *Plan) addGaps(gaps mirror.Gaps) {
 	for _, g := range gaps {
-		offsets := history.OffsetRange{From: g.First, To: g.Last + 1}
+		// A gap that follows the last returning offset counts too. The log may end there, or the gap's records may be
+		// older than the chosen time.
+		offsets := history.OffsetRange{From: g.First - 1, To: g.Last + 1}
 		if int(g.Partition) < len(p.Partitions) && len(p.Partitions[g.Partition].Returns.within(offsets)) > 0 {
 			p.Lost = append(p.Lost, fmt.Sprintf("the archive lacks the offsets %s, and the new topic will not record that",
 				mirror.Gaps{g}))

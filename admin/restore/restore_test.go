@@ -146,6 +146,9 @@ func TestAGapAmongTheReturningOffsetsIsALoss(t *testing.T) {
 	p.addGaps(mirror.Gaps{{First: 150, Last: 199, Offsets: 50}})
 	require.ErrorContains(t, p.Refusal(), "--accept-loss")
 	require.Contains(t, p.Lost[0], "150 to 199 of partition 0")
+	p.addGaps(mirror.Gaps{{First: 300, Last: 309, Offsets: 10}, {First: 320, Last: 329, Offsets: 10}})
+	require.Len(t, p.Lost, 2)
+	require.Contains(t, p.Lost[1], "300 to 309 of partition 0", "a gap at the log's end")
 }
 
 func TestGapsComeFromTheClusterOrTheStoreOrCountAsUnknown(t *testing.T) {

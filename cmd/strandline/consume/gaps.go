@@ -66,16 +66,21 @@ func (f *consumeFlags) watchGaps(ctx context.Context, topic string, spans map[in
 		asked.Times.Until = f.to.N
 	}
 	for p, s := range spans {
-		r := ops.Range{Partition: p, From: s.from, End: s.end + 1} // a gap is stored before the log passes it
 		if f.from.Kind == client.AtTime {
-			r.From = 0
+			s.from = 0
 		}
-		if f.to.Kind == client.AtOffset {
-			r.End = f.to.N
-		}
-		asked.Ranges = append(asked.Ranges, r)
+		asked.Ranges = append(asked.Ranges, f.rangeToWatch(p, s))
 	}
 	f.findGaps(ctx, topic, asked)
+}
+
+// rangeToWatch returns the offsets at which a gap concerns a read of the span.
+func (f *consumeFlags) rangeToWatch(partition int32, s offsetSpan) ops.Range {
+	end := s.end + 1 // a gap is stored before the log passes it, and the log of a deleted source topic never does
+	if f.to.Kind == client.AtOffset {
+		end = f.to.N
+	}
+	return ops.Range{Partition: partition, From: s.from, End: end}
 }
 
 // watchGapsOfGroup looks for gaps in what the group has yet to read.
@@ -90,7 +95,7 @@ func (f *consumeFlags) watchGapsOfGroup(
 		if byTime[p] { // a time in a gap stands for the offset after it
 			s.from--
 		}
-		asked.Ranges = append(asked.Ranges, ops.Range{Partition: p, From: s.from, End: s.end})
+		asked.Ranges = append(asked.Ranges, f.rangeToWatch(p, s))
 	}
 	f.findGaps(ctx, topic, asked)
 }

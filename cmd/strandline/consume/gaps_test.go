@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/admin/client"
 	ops "strandline/admin/consume"
 )
 
@@ -21,4 +22,12 @@ func TestCountAndLastNeedOnlyAPartOfTheRange(t *testing.T) {
 		Ranges: []ops.Range{{Partition: 0, End: 50}, {Partition: 1, From: 40, End: 50}},
 		Times:  ops.Times{From: 7, Until: ops.AllTimes.Until},
 	}, w.needed(0, 2))
+}
+
+func TestAGapAtTheLogsEndConcernsAReadUnlessAnOffsetEndsIt(t *testing.T) {
+	f, span := &consumeFlags{}, offsetSpan{from: 3, end: 10}
+	f.to.Kind = client.AtLatest
+	require.Equal(t, ops.Range{Partition: 1, From: 3, End: 11}, f.rangeToWatch(1, span))
+	f.to.Kind, f.to.N = client.AtOffset, 10
+	require.Equal(t, ops.Range{Partition: 1, From: 3, End: 10}, f.rangeToWatch(1, span))
 }
