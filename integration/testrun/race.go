@@ -20,19 +20,35 @@ var sequential = map[string]string{
 
 // slowWithRace names the tests that -race=core runs without the race detector, which makes them about seven times
 // slower. Each repeats one case for many seeds, calls, bytes or objects, and the other tests of its package run the
-// same goroutines with the detector. make nightly-race gives it to these too.
+// same goroutines with the detector. make nightly-race gives it to these too. A pattern for subtests leaves the first
+// seeds with the detector.
 var slowWithRace = table{
-	"broker/coordruntime": {"TestScansShowViewAndOverlayAsOne", "TestAcknowledgedPairsSurvivePowerLosses"},
+	"broker/bucket/forward": {"TestNoRecordWaitsUntilItExpires", "TestTunedAndQuietProducersStayInTheStore"},
+	"broker/coordruntime": {
+		"TestScansShowViewAndOverlayAsOne",
+		"TestAcknowledgedPairsSurvivePowerLosses",
+		"TestRandomEvents/([5-9]|[1-9][0-9]+)",
+	},
 	"broker/groupcoord": {
 		"TestOffsetsFollowTheModel", "TestThousandsOfMembersAreMissed", "TestRetentionCountsFromTheLastReaderOrCommit",
 		"TestOffsetsOfALongNameGo", "TestThePassTakesManyGroupsAndPartitionsInSteps",
+	},
+	"broker/partition": {"TestReplicasUnderFaults/[1-9][0-9]+"},
+	"broker/quota": {
+		"TestInventedClientIDsTakeBoundedMemory", "TestConsumersTakeTurnsWithinTheirQuota", "TestAProducerIsHeldToItsQuota",
 	},
 	"broker/replicas": {
 		"TestSteadyLogsAreSyncedByAge", "TestDamagedDerivedFiles", "TestErrorDuringAMove", "TestPowerLossDuringAMove",
 		"TestSoleReplicasGetOnlyTheSyncsThatOldRecordsLeave", "TestSoleReplicasTakeTurnsOnASlowDisk",
 		"TestDirtiestFirst", "TestPowerLoss", "TestASoleReplicaIsSyncedSoonBesideManyReplicatedLogs",
 	},
-	"broker/storage/keyindex": {"TestKeysAreForgottenOnlyAtCommit"},
+	"broker/replication": {
+		"TestReplicasConvergeUnderElectionsAndFaults/([4-9]|[1-9][0-9])",
+		"TestReplicasConvergeWhileConnectionsBreakAndTheirNumberChanges/([3-9]|[1-9][0-9])",
+		"TestNoRecordIsSentTwiceOnASoundConnection/([4-9]|[1-9][0-9])",
+	},
+	"broker/security/authorizer": {"TestDecisionsEqualANaiveModel"},
+	"broker/storage/keyindex":    {"TestKeysAreForgottenOnlyAtCommit"},
 	"broker/storage/locallog": {
 		"TestVerifiedReadReturnsNoFlippedBit", "TestRewriteIsAllOrNothing", "TestPowerLossMidway", "TestEveryFailingCall",
 		"TestSalvageCanBeInterruptedAtEachStep", "TestErrorAtEveryCallOfARewrite", "TestAgainstATwin", "TestWrongEpochFile",
@@ -46,16 +62,25 @@ var slowWithRace = table{
 		"TestMaxTimestampBetweenOffsets",
 		"TestTableSearchInFile",
 	},
+	"internal/due": {"TestPollsCostTheSameForAnyNumberOfPartitions"},
 	"metadata/state": {
 		"TestTwin", "TestAnExpiredSegmentIsMissedOnlyBelowTheLogStart", "TestPowerLoss", "TestHistoriesDiffer",
 		"TestRestorePowerLoss",
 	},
-	"metadata/store": {"TestEveryCallFails", "TestFullMemTablesLeaveRoomForBlocks", "TestDamagedManifestLeavesNoHole"},
-	"tiering/flush":  {"TestTheSizingExamplesKeepTheirLag"},
+	"metadata/store": {
+		"TestEveryCallFails",
+		"TestFullMemTablesLeaveRoomForBlocks",
+		"TestDamagedManifestLeavesNoHole",
+	},
+	"tiering/archive":    {"TestRandomFailuresOfOverlappingUploads"},
+	"tiering/flush":      {"TestTheSizingExamplesKeepTheirLag"},
+	"tiering/journal":    {"TestTheBackupIsNoWorseOnAWayThatCarriesTheWritesOnlyOnce"},
+	"tiering/rangecache": {"TestDiskErrorsLeaveACacheThatWorks"},
 	"tiering/remotelog": {
 		"TestTheBudgetIsSharedAndComesBack", "TestManyReadersWasteNothing", "TestOneReaderKeepsUpWithPlainGets",
 		"TestTheWindowFollowsTheReader", "TestEveryDamagedByteIsFound", "TestEveryDamagedCachedByteIsFetchedAnew",
 		"TestCompressedObjectsTakeNoMoreGets", "TestDamageToACompressedObjectIsNamedAndForgotten",
+		"TestRepeatedReadsKeepTheWindow",
 	},
 	"tiering/sweep": {
 		"TestWindowOfABusyPartition", "TestManyDeadSegmentsAreDeletedInBatches", "TestEveryCallMayFail",
