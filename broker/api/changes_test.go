@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -14,6 +15,7 @@ import (
 	"strandline/broker/extension"
 	"strandline/broker/group"
 	"strandline/broker/security/authorizer"
+	"strandline/integration/kit/memnet"
 )
 
 // trim deletes the records below an offset in a topic's first partitions.
@@ -124,8 +126,10 @@ func TestAResetListsTheOffsetsThatMove(t *testing.T) {
 }
 
 func TestAnAutomaticCreationSaysSo(t *testing.T) {
-	var lines auditLines
-	k := newKit(t, nil, lines.attach)
-	ask[*kmsg.MetadataResponse](k.dial(), metadataRequest(true, "t"), 12)
-	require.Contains(t, lines.take(), `values="created automatically" topic=t`)
+	synctest.Test(t, func(t *testing.T) { // the response waits only three seconds for the creation
+		var lines auditLines
+		k := newKitOn(t, memnet.New().Host("broker"), nil, lines.attach)
+		ask[*kmsg.MetadataResponse](k.dial(), metadataRequest(true, "t"), 12)
+		require.Contains(t, lines.take(), `values="created automatically" topic=t`)
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
@@ -18,6 +19,7 @@ import (
 	"strandline/broker/api"
 	"strandline/broker/security/audit"
 	"strandline/broker/security/authorizer"
+	"strandline/integration/kit/memnet"
 	"strandline/internal/cluster"
 	"strandline/metadata/access"
 	"strandline/metadata/command"
@@ -166,18 +168,20 @@ func TestALongRefusalFitsAnOldResponse(t *testing.T) {
 }
 
 func TestARefusedAutomaticCreationIsNoAuditedChange(t *testing.T) {
-	var lines auditLines
-	k := newKit(t, nil, lines.attach, func(cfg *api.Config) {
-		cfg.Authorizer = authorizer.New(config.Broker{Authorizer: true, AllowIfNoACL: true},
-			func() (none access.Table[access.ACL]) { return none }, nil)
-		cfg.Authorizer.MarkLoaded()
+	synctest.Test(t, func(t *testing.T) { // the response waits only three seconds for the creation
+		var lines auditLines
+		k := newKitOn(t, memnet.New().Host("broker"), nil, lines.attach, func(cfg *api.Config) {
+			cfg.Authorizer = authorizer.New(config.Broker{Authorizer: true, AllowIfNoACL: true},
+				func() (none access.Table[access.ACL]) { return none }, nil)
+			cfg.Authorizer.MarkLoaded()
+		})
+		c := k.dial()
+		require.Equal(t, []int16{0}, topicCodes(c, 12, true, "ok"))
+		require.Contains(t, lines.take(), `item="topic ok"`)
+		k.mu.Lock()
+		k.refuse = request.ErrPolicyViolation
+		k.mu.Unlock()
+		require.Equal(t, []int16{kerr.UnknownTopicOrPartition.Code}, topicCodes(c, 12, true, "no"))
+		require.Empty(t, lines.take())
 	})
-	c := k.dial()
-	require.Equal(t, []int16{0}, topicCodes(c, 12, true, "ok"))
-	require.Contains(t, lines.take(), `item="topic ok"`)
-	k.mu.Lock()
-	k.refuse = request.ErrPolicyViolation
-	k.mu.Unlock()
-	require.Equal(t, []int16{kerr.UnknownTopicOrPartition.Code}, topicCodes(c, 12, true, "no"))
-	require.Empty(t, lines.take())
 }
