@@ -21,7 +21,7 @@ func searchFor(t *testing.T, text, place string, registry http.HandlerFunc) (*co
 	require.NoError(t, f.parseSearch(func(string) bool { return true }))
 	server := httptest.NewServer(registry)
 	t.Cleanup(server.Close)
-	schemas, err := sr.NewClient(sr.URLs(server.URL))
+	schemas, err := sr.NewClient(sr.URLs(server.URL), sr.HTTPClient(server.Client())) // sr's own waits only 5 s
 	require.NoError(t, err)
 	f.searcher.codec = serde.New(schemas)
 	return f, stderr
