@@ -182,7 +182,11 @@ func TestABrokerWithLoginsGoesBack(t *testing.T) {
 
 func TestOneBrokerOfThreeCannotDropTheACLs(t *testing.T) {
 	t.Parallel()
-	c := kit.NewCluster(t, 3, withAuthorizer).WithDefaultTimeouts()
+	c := kit.NewCluster(t, 3, withAuthorizer)
+	for _, node := range c.Nodes {
+		// The freeze below must end a session, but a stall of a busy machine must not: it would let the first ACL in.
+		node.Set("broker.session.timeout.ms", "15000")
+	}
 	open := c.Node(3)
 	dropAuthorizer(open)
 	open.Set("admin.listeners", exposedAdmin)

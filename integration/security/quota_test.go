@@ -87,8 +87,13 @@ func TestQuotaDelaysOnTheWire(t *testing.T) {
 	c := kit.Dial(t, s.Addr)
 	first := c.Call(kit.Fetch(12, "t", 0, 0, 1<<20)).(*kmsg.FetchResponse)
 	require.InDelta(t, 10_500, len(first.Topics[0].Partitions[0].RecordBatches), 500, "the size is capped")
+	const longestDelay = 5 * time.Second // of a fetch
+	began := time.Now()
 	second := c.Call(kit.Fetch(12, "t", 0, 1, 1<<20)).(*kmsg.FetchResponse)
-	require.EqualValues(t, 5000, second.ThrottleMillis, "the longest delay of a fetch")
+	// A response reports what is left of the delay.
+	left := time.Duration(second.ThrottleMillis) * time.Millisecond
+	require.LessOrEqual(t, left, longestDelay)
+	require.GreaterOrEqual(t, left, longestDelay-time.Since(began))
 	require.Empty(t, second.Topics)
 	third := kit.Fetch(12, "t", 0, 1, 1<<20)
 	c.Send(third)
@@ -98,8 +103,12 @@ func TestQuotaDelaysOnTheWire(t *testing.T) {
 		Ops:    []kmsg.AlterClientQuotasRequestEntryOp{{Key: "consumer_byte_rate", Remove: true}},
 	}}})
 	require.Zero(t, removed.(*kmsg.AlterClientQuotasResponse).Entries[0].ErrorCode)
+	removedInTime := time.Since(began) < longestDelay
 	resp, err := c.Receive(third)
 	require.NoError(t, err)
+	if !removedInTime { // after a stall, that fetch may still have met the quota
+		resp = c.Call(third)
+	}
 	require.Greater(t, len(resp.(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches), 20_000)
 
 	create := func(replicas int16, names ...string) *kmsg.CreateTopicsResponse {
