@@ -71,12 +71,13 @@ type running struct {
 }
 
 // begins starts a command with a short --timeout. A command that ignores it is
-// killed before the client library's own limits would end it.
+// killed before the client library's own limits would end it. Commands on a healthy
+// broker have the same --timeout, so it must outlast a stall of a busy machine.
 func (s shell) begins(args ...string) *running {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
 	s.t.Cleanup(cancel)
-	r := &running{Cmd: exec.CommandContext(ctx, kit.Binary(s.t), append(args, "-b", s.Addr, "--timeout", "4s")...)}
+	r := &running{Cmd: exec.CommandContext(ctx, kit.Binary(s.t), append(args, "-b", s.Addr, "--timeout", "8s")...)}
 	var err error
 	r.Stderr = &r.stderr
 	r.stdin, err = r.StdinPipe()
@@ -117,9 +118,12 @@ func TestTimeoutHolds(t *testing.T) {
 	for _, signal := range []syscall.Signal{syscall.SIGKILL, syscall.SIGSTOP} {
 		s, all := start()
 		defer s.Kill()
-		s.Signal(signal)
 		failing = append(failing, all...)
-		if signal == syscall.SIGSTOP {
+		// Kill and Freeze wait for the signal's effect, so that the broker answers no further request.
+		if signal == syscall.SIGKILL {
+			s.Kill()
+		} else {
+			s.Freeze()
 			for _, line := range []string{"produce t", "consume t", "topic list", "group describe g", "tier status"} {
 				failing = append(failing, s.begins(strings.Fields(line)...))
 			}

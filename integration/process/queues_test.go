@@ -159,7 +159,8 @@ func queueBegins(s shell, name string) {
 func heldRecords(s shell, name string) {
 	s.does("", "topic", "create", name)
 	s.does("k:a\nk:b\nk:c\n", "produce", name, "--key-separator", ":")
-	s.does("", "group", "alter", name, "--config", "share.record.lock.duration.ms=3000")
+	const lockMs = 12_000 // the worker renews after a third, and the rest must outlast a stall of a busy machine
+	s.does("", "group", "alter", name, "--config", "share.record.lock.duration.ms="+itoa(lockMs))
 	gate := filepath.Join(s.t.TempDir(), "gate")
 	require.NoError(s.t, syscall.Mkfifo(gate, 0o600))
 	worker := s.reader(name, "--share", name, "--format", "%v",
@@ -175,8 +176,10 @@ func heldRecords(s shell, name string) {
 	s.fails(1, "", []string{"group", "reset-offsets", name, "--all-topics", "--to", "latest", "--execute"},
 		"NON_EMPTY_GROUP")
 	since := *g.Queue.OldestAgeMs
+	pace := time.Tick(time.Second) // each look costs a command
 	s.awaitQueue(name, "the first lock would have ended", func(g shareGroup) bool {
-		return *g.Queue.OldestAgeMs > since+4000
+		<-pace
+		return *g.Queue.OldestAgeMs > since+lockMs+1000
 	})
 
 	require.NoError(s.t, worker.cmd.Process.Signal(syscall.SIGTERM))

@@ -270,6 +270,8 @@ func TestOnePartitionThatCannotBeOpened(t *testing.T) {
 	require.NoError(t, s.AwaitReady(time.Minute))
 	code, _ = s.Get("/readyz")
 	require.Equal(t, 200, code)
+	// The line follows the ready file.
+	kit.Eventually(t, time.Minute, "the ready line", func() bool { return strings.Contains(s.Log(), "broker ready") })
 	require.Equal(t, 1, strings.Count(s.Log(), "broker ready"))
 	require.Zero(t, s.Stop())
 }

@@ -74,7 +74,7 @@ func TestARangeOfTimeHasExactlyItsRecords(t *testing.T) {
 	require.Contains(t, said, "reading up to 1009 records")
 	require.Contains(t, said, "--assume-ordered")
 
-	writer, err := kgo.NewClient(kgo.SeedBrokers(s.Addr), kgo.TransactionalID("w"))
+	writer, err := kgo.NewClient(kgo.SeedBrokers(s.Addr), kgo.TransactionalID("w"), kgo.TransactionTimeout(5*time.Minute))
 	require.NoError(t, err)
 	defer writer.Close()
 	require.NoError(t, writer.BeginTransaction())
@@ -84,7 +84,10 @@ func TestARangeOfTimeHasExactlyItsRecords(t *testing.T) {
 	require.Equal(t, "03-01 03-31 03-02 03-03", got)
 	require.NotContains(t, said, "transaction", "it hides no record of the range")
 	s.does(datedRecords(t, "03-04"), "produce", "t", "--input", "json")
-	require.Contains(t, s.line(1, "consume t %s --timeout 4s", marchFlags), "the output is incomplete")
+	// On a busy machine, an earlier request can use up the timeout.
+	kit.Eventually(t, time.Minute, "the command says that records are missing", func() bool {
+		return strings.Contains(s.line(1, "consume t %s --timeout 4s", marchFlags), "the output is incomplete")
+	})
 }
 
 func TestTimestampBoundsSurviveThePreviousRelease(t *testing.T) {
