@@ -30,8 +30,13 @@ func TestMetadataDirectoryFails(t *testing.T) {
 
 	bad.Break()
 	offsets.AddOffset("t", 0, 4, -1)
-	_, err = b.admin.CommitOffsets(b.ctx(), "g", offsets)
-	require.NoError(t, err, "the log has it; the view of it fails")
+	// The log takes this commit, and the view of it fails. But views are synced in the background, so the broker's exit
+	// may overtake the answer, or even the request.
+	stored := []int64{4}
+	if _, err = b.admin.CommitOffsets(b.ctx(), "g", offsets); err != nil {
+		t.Log("the commit has no answer:", err)
+		stored = append(stored, 3)
+	}
 	require.Equal(t, 1, b.Wait(time.Minute))
 	require.Contains(t, b.Log(), "metadata store cannot go on")
 	bad.Repair()
@@ -42,6 +47,6 @@ func TestMetadataDirectoryFails(t *testing.T) {
 	require.NoError(t, err)
 	o, ok := got.Lookup("t", 0)
 	require.True(t, ok)
-	require.EqualValues(t, 4, o.At)
+	require.Contains(t, stored, o.At)
 	require.Zero(t, b.Stop())
 }

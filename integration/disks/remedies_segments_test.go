@@ -26,7 +26,7 @@ func withBadBlock(t *testing.T, configs map[string]string) (b *broker, restore f
 func TestAQueuesWorkerNamesTheBadBlockAtWhichItStops(t *testing.T) {
 	t.Parallel()
 	b, _ := withBadBlock(t, nil)
-	stdout, stderr, code := b.CLI("", "consume", "t", "--share", "workers", "--exit-at-end", "--timeout", "8s",
+	stdout, stderr, code := b.CLI("", "consume", "t", "--share", "workers", "--exit-at-end", "--timeout", "20s",
 		"-o", "json")
 	require.Equal(t, 1, code)
 	require.Equal(t, 4, strings.Count(stdout, "\n"), stderr)

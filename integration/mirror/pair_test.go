@@ -75,8 +75,15 @@ func (s side) promotion(exit int, args string) (p mirror.Promotion) {
 func (s side) mirrors() []mirror.Status {
 	s.t.Helper()
 	var all report.Mirrors
-	stdout, stderr, _ := s.Nodes[len(s.Nodes)-1].CLI("", "mirror", "status", "-o", "json")
-	require.NoError(s.t, json.Unmarshal([]byte(stdout), &all), stderr)
+	kit.Eventually(s.t, kit.ClusterTimeout, "the status of the mirrors is printed", func() bool {
+		stdout, stderr, _ := s.Nodes[len(s.Nodes)-1].CLI("", "mirror", "status", "-o", "json")
+		if stdout == "" { // as during an election
+			s.t.Log(stderr)
+			return false
+		}
+		require.NoError(s.t, json.Unmarshal([]byte(stdout), &all), stderr)
+		return true
+	})
 	return all.Mirrors
 }
 
@@ -88,7 +95,11 @@ func (s side) await(what string, ok func(mirror.Status) bool) (last mirror.Statu
 		}
 	}()
 	kit.Eventually(s.t, kit.ClusterTimeout, what, func() bool {
-		last = s.mirrors()[0]
+		all := s.mirrors()
+		if len(all) == 0 { // the broker may not know of a new mirror yet
+			return false
+		}
+		last = all[0]
 		return ok(last)
 	})
 	return last

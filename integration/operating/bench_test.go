@@ -180,7 +180,8 @@ func TestBenchNamesMissingRights(t *testing.T) {
 func TestBenchOutlastsAKilledBroker(t *testing.T) {
 	t.Parallel()
 	c := kit.StartCluster(t, 3, nil)
-	b := startBench(t, c.Node(1).Addr, "--topic t --duration 5s --rate 100KB --replication-factor 3 --timeout 2m")
+	// The run must outlast a stall before the kill, because its topic and that topic's metric end with it.
+	b := startBench(t, c.Node(1).Addr, "--topic t --duration 15s --rate 30KB --replication-factor 3 --timeout 2m")
 	awaitBenchWrites(t, c.Node(1), "t")
 	c.Node(1).Kill()
 	b.result(0, "")

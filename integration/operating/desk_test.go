@@ -102,10 +102,15 @@ func (d desk) awaitHealth() {
 	})
 }
 
-// replicas counts the replicas of each node.
+// replicas counts the replicas of each node. A broker that did not reach the controller in time may have old counts.
 func (d desk) replicas() (counts []int) {
 	d.t.Helper()
-	for _, n := range d.status().Nodes {
+	var current report.Cluster
+	d.awaitStatus("the status is up to date", func(s report.Cluster) bool {
+		current = s
+		return s.Quorum
+	})
+	for _, n := range current.Nodes {
 		counts = append(counts, n.Replicas)
 	}
 	return counts

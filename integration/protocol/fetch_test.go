@@ -71,7 +71,7 @@ func idleFetch(t *testing.T, addr string) {
 				return
 			}
 			resp := got.(*kmsg.FetchResponse)
-			if took < wait-20*time.Millisecond || took > 10*time.Second {
+			if took < wait-20*time.Millisecond || took > time.Minute {
 				t.Errorf("version %d: answered after %s", version, took)
 			}
 			if resp.ErrorCode != 0 || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 2 {

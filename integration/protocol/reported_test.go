@@ -273,3 +273,18 @@ func (tr *transcript) awaits(what string, req kmsg.Request, done func(kmsg.Respo
 	tr.noteAnswer(what, resp)
 	return resp
 }
+
+// shortTimeoutMs is for timeouts that a scenario lets expire. The steps before must fit in, also on a machine that
+// stalls for seconds.
+const shortTimeoutMs = 8000
+
+// repeatIfLate is for steps whose timeout is part of the recording. It drops their lines and plays them again while
+// play reports that they took longer than that timeout.
+func (tr *transcript) repeatIfLate(play func() (late bool)) {
+	tr.t.Helper()
+	before := len(tr.lines)
+	kit.Eventually(tr.t, time.Minute, "the steps fit into their timeout", func() bool {
+		tr.lines = tr.lines[:before]
+		return !play()
+	})
+}

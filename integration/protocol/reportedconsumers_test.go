@@ -248,7 +248,10 @@ var reportedOfConsumers = []reported{
 	{name: "a member that does not give up", from: "KAFKA-14462", play: func(s *transcript) {
 		topic, tid := s.read("topic", 2)
 		id := s.theGroup("g")
-		s.tell("a", hello(id, "a", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.RebalanceTimeoutMillis = 2500 }, topic))
+		s.tell(
+			"a",
+			hello(id, "a", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.RebalanceTimeoutMillis = shortTimeoutMs }, topic),
+		)
 		s.tell("b", hello(id, "b", nil, topic))
 		s.tell("a keeps", still(id, "a", 2, owning(tid, 0, 1)))
 		kit.Pause(300 * time.Millisecond)
@@ -261,7 +264,7 @@ var reportedOfConsumers = []reported{
 	}},
 	{name: "settings of a group", from: "KAFKA-14511, KAFKA-17618", play: func(s *transcript) {
 		topic, _ := s.read("topic", 1)
-		id := s.theGroup("g")
+		var id string
 		alter := func(key, value string) {
 			req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 			r := kmsg.NewIncrementalAlterConfigsRequestResource()
@@ -273,18 +276,23 @@ var reportedOfConsumers = []reported{
 			req.Version = 1
 			s.tell(key+"="+value, req)
 		}
-		alter("consumer.heartbeat.interval.ms", "50")
-		alter("consumer.heartbeat.interval.ms", "900")
-		alter("consumer.session.timeout.ms", "100")
-		alter("consumer.session.timeout.ms", "800")
-		alter("consumer.session.timeout.ms", "2000")
-		alter("odd", "1")
-		alter("consumer.session.timeout.ms", "x")
-		kit.Pause(300 * time.Millisecond)
-		s.tell("a", hello(id, "a", nil, topic))
-		alter("consumer.heartbeat.interval.ms", "700")
-		kit.Pause(300 * time.Millisecond)
-		s.tell("a goes on", still(id, "a", 2, nil))
+		s.repeatIfLate(func() bool {
+			id = s.theGroup("g")
+			alter("consumer.heartbeat.interval.ms", "50")
+			alter("consumer.heartbeat.interval.ms", "900")
+			alter("consumer.session.timeout.ms", "100")
+			alter("consumer.session.timeout.ms", "800")
+			alter("consumer.session.timeout.ms", "2000")
+			alter("odd", "1")
+			alter("consumer.session.timeout.ms", "x")
+			kit.Pause(300 * time.Millisecond)
+			began := time.Now()
+			s.tell("a", hello(id, "a", nil, topic))
+			alter("consumer.heartbeat.interval.ms", "700")
+			kit.Pause(300 * time.Millisecond)
+			s.tell("a goes on", still(id, "a", 2, nil))
+			return time.Since(began) >= 2*time.Second // the session
+		})
 		req := &kmsg.ConsumerGroupDescribeRequest{Version: 1, Groups: []string{id}}
 		s.awaits("a was silent", req, func(r kmsg.Response) bool {
 			return r.(*kmsg.ConsumerGroupDescribeResponse).Groups[0].State == "Empty"
@@ -482,7 +490,7 @@ var reportedOfConsumers = []reported{
 		topic, _ := s.read("topic", 2)
 		sub := func(r *kmsg.JoinGroupRequest) {
 			r.Protocols = []kmsg.JoinGroupRequestProtocol{protocol("range", topic)}
-			r.SessionTimeoutMillis, r.RebalanceTimeoutMillis = 1500, 60_000
+			r.SessionTimeoutMillis, r.RebalanceTimeoutMillis = shortTimeoutMs, 60_000
 		}
 		id := s.theGroup("g")
 		s.tell("a, newer", hello(id, "a", nil, topic))

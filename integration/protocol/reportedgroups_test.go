@@ -169,7 +169,7 @@ var reportedOfGroups = []reported{
 		id := s.theGroup("g")
 		a := s.join("a", id, "", nil)
 		s.sync("a syncs", id, a, a.MemberID)
-		s.join("b", id, "", func(r *kmsg.JoinGroupRequest) { r.Version = 4; r.SessionTimeoutMillis = 4000 })
+		s.join("b", id, "", func(r *kmsg.JoinGroupRequest) { r.Version = 4; r.SessionTimeoutMillis = shortTimeoutMs })
 		s.beat("a beats", id, a.MemberID, a.Generation)
 		c := s.begin("c", joinReq(id, "", nil)).waits()
 		again := s.begin("a again", joinReq(id, a.MemberID, nil)).waits()
@@ -180,7 +180,7 @@ var reportedOfGroups = []reported{
 	{name: "members that do not join again", from: "KAFKA-8104, kop #380, kafka-go #199", play: func(s *transcript) {
 		s.anyLeader = true
 		id := s.theGroup("g")
-		short := func(r *kmsg.JoinGroupRequest) { r.RebalanceTimeoutMillis = 3000 }
+		short := func(r *kmsg.JoinGroupRequest) { r.RebalanceTimeoutMillis = shortTimeoutMs }
 		a := s.join("a", id, "", short)
 		b := s.begin("b", joinReq(id, "", short)).waits()
 		a = s.join("a again", id, a.MemberID, short)
@@ -195,14 +195,14 @@ var reportedOfGroups = []reported{
 		again := s.begin("b again", joinReq(id, b1.MemberID, short)).waits()
 		again.ends()
 		c.ends()
-		s.note("after the rebalance timeout: %t", time.Since(began) > 2500*time.Millisecond)
+		s.note("after the rebalance timeout: %t", time.Since(began) > (shortTimeoutMs-500)*time.Millisecond)
 		s.beat("a beats", id, a.MemberID, a.Generation)
 		s.join("a again", id, a.MemberID, short)
 		s.describe(id)
 	}},
 	{name: "members that do not sync", from: "kaf #91", play: func(s *transcript) {
 		id := s.theGroup("g")
-		short := func(r *kmsg.JoinGroupRequest) { r.RebalanceTimeoutMillis = 3000 }
+		short := func(r *kmsg.JoinGroupRequest) { r.RebalanceTimeoutMillis = shortTimeoutMs }
 		a := s.join("a", id, "", short)
 		b := s.begin("b", joinReq(id, "", short)).waits()
 		a = s.join("a again", id, a.MemberID, short)
@@ -241,7 +241,7 @@ var reportedOfGroups = []reported{
 	}},
 	{name: "the leader does not join again", from: "kafka-go #1215", play: func(s *transcript) {
 		id := s.theGroup("g")
-		short := func(r *kmsg.JoinGroupRequest) { r.RebalanceTimeoutMillis = 600 }
+		short := func(r *kmsg.JoinGroupRequest) { r.RebalanceTimeoutMillis = shortTimeoutMs }
 		a := s.join("a", id, "", short)
 		s.sync("a syncs", id, a, a.MemberID)
 		b := s.begin("b", joinReq(id, "", short)).waits().ends().(*kmsg.JoinGroupResponse)
@@ -353,9 +353,13 @@ var reportedOfGroups = []reported{
 		}
 		s.listed(id)
 		for _, ms := range []int32{500, 60_000} {
-			id := s.theGroup("h")
-			a := s.join("the least and the most", id, "", func(r *kmsg.JoinGroupRequest) { r.SessionTimeoutMillis = ms })
-			s.tell("leaves", leaveReq(id, kmsg.LeaveGroupRequestMember{MemberID: a.MemberID}))
+			s.repeatIfLate(func() bool {
+				id := s.theGroup("h")
+				began := time.Now()
+				a := s.join("the least and the most", id, "", func(r *kmsg.JoinGroupRequest) { r.SessionTimeoutMillis = ms })
+				s.tell("leaves", leaveReq(id, kmsg.LeaveGroupRequestMember{MemberID: a.MemberID}))
+				return time.Since(began).Milliseconds() >= int64(ms)
+			})
 		}
 	}},
 	{name: "odd rebalance timeouts", from: "azure-event-hubs-for-kafka #112", play: func(s *transcript) {
@@ -368,7 +372,7 @@ var reportedOfGroups = []reported{
 	}},
 	{name: "a session ends", from: "kafka-python #571, #582, aiokafka #727", play: func(s *transcript) {
 		id := s.theGroup("g")
-		a := s.join("a", id, "", func(r *kmsg.JoinGroupRequest) { r.SessionTimeoutMillis = 2000 })
+		a := s.join("a", id, "", func(r *kmsg.JoinGroupRequest) { r.SessionTimeoutMillis = shortTimeoutMs })
 		s.sync("a syncs", id, a, a.MemberID)
 		s.await(func() bool {
 			return ask[*kmsg.DescribeGroupsResponse](s.c,
@@ -385,7 +389,11 @@ var reportedOfGroups = []reported{
 		id := s.theGroup("g")
 		var first *kmsg.JoinGroupResponse
 		instance := func(name string) func(*kmsg.JoinGroupRequest) {
-			return func(r *kmsg.JoinGroupRequest) { r.Version = 5; r.InstanceID = &name; r.RebalanceTimeoutMillis = 3000 }
+			return func(r *kmsg.JoinGroupRequest) {
+				r.Version = 5
+				r.InstanceID = &name
+				r.RebalanceTimeoutMillis = shortTimeoutMs
+			}
 		}
 		first = s.join("a", id, "", instance("a"))
 		s.sync("a syncs", id, first, first.MemberID)
@@ -438,7 +446,9 @@ var reportedOfGroups = []reported{
 	{name: "a static member comes back while others join", from: "KAFKA-9801, KAFKA-20985", play: func(s *transcript) {
 		id := s.theGroup("g")
 		static := func(name string) func(*kmsg.JoinGroupRequest) {
-			return func(r *kmsg.JoinGroupRequest) { r.Version, r.InstanceID, r.RebalanceTimeoutMillis = 9, &name, 1500 }
+			return func(r *kmsg.JoinGroupRequest) {
+				r.Version, r.InstanceID, r.RebalanceTimeoutMillis = 9, &name, shortTimeoutMs
+			}
 		}
 		a := s.join("a", id, "", static("a"))
 		s.sync("a syncs", id, a, a.MemberID)
@@ -480,7 +490,7 @@ var reportedOfGroups = []reported{
 		id := s.theGroup("g")
 		static := func(name string) func(*kmsg.JoinGroupRequest) {
 			return func(r *kmsg.JoinGroupRequest) {
-				r.Version, r.InstanceID, r.RebalanceTimeoutMillis = 9, &name, 600
+				r.Version, r.InstanceID, r.RebalanceTimeoutMillis = 9, &name, shortTimeoutMs
 				if name == "" {
 					r.Version, r.InstanceID = 3, nil
 				}

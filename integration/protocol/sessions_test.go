@@ -2,6 +2,7 @@ package protocol
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"sync/atomic"
@@ -128,8 +129,14 @@ func TestTopicMadeAgainUnderItsClients(t *testing.T) {
 		reader := client(t, addr, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().At(0)}}),
 			kgo.MetadataMinAge(20*time.Millisecond), kgo.FetchMaxWait(50*time.Millisecond))
 		for n := range 3 {
-			require.NoError(t,
-				writer.ProduceSync(ctx, &kgo.Record{Value: fmt.Append(nil, "round ", round, " record ", n)}).FirstErr())
+			kit.Eventually(t, time.Minute, "the record is written", func() bool {
+				err := writer.ProduceSync(ctx, &kgo.Record{Value: fmt.Append(nil, "round ", round, " record ", n)}).FirstErr()
+				if errors.Is(err, kgo.ErrRecordTimeout) { // a stall has kept it from being sent
+					return false
+				}
+				require.NoError(t, err)
+				return true
+			})
 		}
 		for read := 0; read < 3; {
 			got := reader.PollFetches(ctx)

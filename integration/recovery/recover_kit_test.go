@@ -203,3 +203,15 @@ func (s *site) flush(topics ...string) {
 		require.NotContains(s.t, topics, left.Topic, left.Reason)
 	}
 }
+
+// A recovery takes a broker for dead after four intervals without a renewal of its claim. With slowRenewal, a broker
+// that stalls for some seconds still counts as running.
+const renewalKey, slowRenewal = "remote.manifest.interval.ms", "3000"
+
+// startAndClaim starts a stopped lone broker with slowRenewal, and waits until it has claimed the store again.
+func (s *site) startAndClaim() {
+	s.t.Helper()
+	s.Node(1).Set(renewalKey, slowRenewal)
+	s.Start()
+	s.flush()
+}

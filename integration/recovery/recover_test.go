@@ -152,7 +152,7 @@ func (s *site) rights() (all []string) {
 func TestTakeoverWaitsForTheOldCluster(t *testing.T) {
 	t.Parallel()
 	dir, store := folderStore(t)
-	old := startSite(t, 1, store)
+	old := startSite(t, 1, map[string]string{"remote.store.url": store["remote.store.url"], renewalKey: slowRenewal})
 	old.create("t", 1)
 	old.fill("t", 1, 4, "old")
 	old.flush("t")

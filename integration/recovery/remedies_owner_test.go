@@ -247,7 +247,7 @@ func TestRemediesForAClusterThatStillRuns(t *testing.T) {
 	const refusal = "Stop every broker of that cluster, or recover from a copy that `strandline tier move` makes"
 	t.Run("stop it first", func(t *testing.T) {
 		old, _, store, records := withUploads(t)
-		old.Start()
+		old.startAndClaim()
 		s := startSite(t, 1, store)
 		s.refused(refusal, "tier", "recover", "--execute")
 		require.Zero(t, old.Node(1).Stop())
@@ -256,7 +256,7 @@ func TestRemediesForAClusterThatStillRuns(t *testing.T) {
 	})
 	t.Run("recover from a copy", func(t *testing.T) {
 		old, _, store, records := withUploads(t)
-		old.Start()
+		old.startAndClaim()
 		startSite(t, 1, store).refused(refusal, "tier", "recover", "--execute")
 		_, copied := folderStore(t)
 		runWithoutBroker(t, "tier", "move", store["remote.store.url"], copied["remote.store.url"])

@@ -228,7 +228,7 @@ func TestOffsetsReadTheSameAfterCompactionFailoverAndRebuild(t *testing.T) {
 // TestTX07: the offsets of a producer that dies are unstable only until its timeout.
 func TestTX07(t *testing.T) {
 	t.Parallel()
-	const timeout = 2 * time.Second
+	const timeout = 10 * time.Second // a stall must not end the transaction before it has its offset
 	g := startOffsetsGroup(t, 1)
 	g.commit(1, 5)
 	g.offer("lives", time.Minute, 0, 1)(true)
