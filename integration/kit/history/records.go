@@ -168,7 +168,7 @@ func (c *checker) checkFinal(final Event) {
 	if r, ok := c.missing(final.Records, final.Offset, 1<<62); ok {
 		c.fail(NothingLost, "%v is not in the final log [%d, %d)", r, final.Offset, final.End)
 	}
-	stored := c.contents(Final)
+	stored := c.contents(Final, EraseSent) // a concluded record has no offset by which erasable would know it
 	for _, e := range c.of(Concluded) {
 		for _, r := range e.Records {
 			if !stored[r.Content] {
