@@ -120,7 +120,7 @@ func isPrintableASCII(b []byte) bool {
 	return true
 }
 
-// isBinary is the rule of FORMAT.md for the class Binary.
+// isBinary is the rule of tiering/segmentobject/FORMAT.md for the class Binary.
 func isBinary(b []byte) bool {
 	for _, c := range b {
 		if c < ' ' && !isSpace(c) && c != '\x1b' {
