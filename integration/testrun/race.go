@@ -48,7 +48,7 @@ var slowWithRace = table{
 		"TestNoRecordIsSentTwiceOnASoundConnection/([4-9]|[1-9][0-9])",
 	},
 	"broker/security/authorizer": {"TestDecisionsEqualANaiveModel"},
-	"broker/storage/keyindex":    {"TestKeysAreForgottenOnlyAtCommit"},
+	"broker/storage/keyindex":    {"TestKeysAreForgottenOnlyAtCommit", "TestAgainstATwin"},
 	"broker/storage/locallog": {
 		"TestVerifiedReadReturnsNoFlippedBit", "TestRewriteIsAllOrNothing", "TestPowerLossMidway", "TestEveryFailingCall",
 		"TestSalvageCanBeInterruptedAtEachStep", "TestErrorAtEveryCallOfARewrite", "TestAgainstATwin", "TestWrongEpochFile",
@@ -80,7 +80,7 @@ var slowWithRace = table{
 		"TestTheBudgetIsSharedAndComesBack", "TestManyReadersWasteNothing", "TestOneReaderKeepsUpWithPlainGets",
 		"TestTheWindowFollowsTheReader", "TestEveryDamagedByteIsFound", "TestEveryDamagedCachedByteIsFetchedAnew",
 		"TestCompressedObjectsTakeNoMoreGets", "TestDamageToACompressedObjectIsNamedAndForgotten",
-		"TestRepeatedReadsKeepTheWindow",
+		"TestRepeatedReadsKeepTheWindow", "TestReadingAheadResumesAfterAnOutage",
 	},
 	"tiering/sweep": {
 		"TestWindowOfABusyPartition", "TestManyDeadSegmentsAreDeletedInBatches", "TestEveryCallMayFail",

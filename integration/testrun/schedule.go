@@ -90,10 +90,11 @@ func (r run) buildServer(binary string) bool {
 	return err == nil
 }
 
-// simulation starts no server, so it does not wait for that build.
+// simulation starts no server, so it does not wait for that build. It runs two suites at a time, because one leaves a
+// processor idle while it links, and during its last test.
 func (r run) simulation(j job) bool {
 	j.flags = []string{"-count=1"}
-	return r.each(1, j)
+	return r.each(2, j)
 }
 
 func (r run) unitWithRace(j job) bool {
