@@ -91,6 +91,7 @@ func RunErasures(plan Plan, cluster ErasableCluster, recorder *history.Recorder)
 	old.recoverLost(cluster, stored, func(r *run) {
 		for i, p := range r.partitions {
 			p.eraser = old.partitions[i].eraser
+			p.eraser.dropUnstored(p.name, stored)
 			p.eraser.checkBytes(&worker{client: r.admin, run: r, p: p})
 		}
 		if plan.Journal { // the recovery has opened the window
@@ -175,6 +176,16 @@ func (e *eraser) choose(w *worker) error {
 	w.record(history.Event{Kind: history.EraseSent, Records: recordsOf(chosen)})
 	e.pending = append(e.pending, chosen...)
 	return read.Err
+}
+
+// dropUnstored takes the records that the store lacked off the list. After the loss their offsets go to new records,
+// and the command rightly refuses a list that names those.
+func (e *eraser) dropUnstored(topic string, stored []history.Event) {
+	for _, s := range stored {
+		if s.Kind == history.Stored && s.Partition == topic {
+			e.pending = slices.DeleteFunc(e.pending, func(r doomedRecord) bool { return r.Offset >= s.End })
+		}
+	}
 }
 
 func recordsOf(doomed []doomedRecord) (records []history.Record) {
