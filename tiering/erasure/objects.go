@@ -65,15 +65,20 @@ func (s *Service) objectsOf(tp cluster.TopicPartition, w Work) iter.Seq2[Object,
 	}
 }
 
+// keepsDeletedTopic reports whether a deleted topic with that name can still return. The catalog lacks one that had
+// no uploads, and the image lacks one whose settings were too large.
 func (s *Service) keepsDeletedTopic(name string) bool {
 	img := s.cfg.Image()
 	window := img.RecoveryWindow(s.cfg.StaticWindow) // a deleted topic has the whole window, also the default one
+	isRecent := func(deletedMs int64) bool { return time.Since(time.UnixMilli(deletedMs)) < window }
 	for _, t := range img.DeletedTopics() {
-		if t.Name == name && time.Since(time.UnixMilli(t.DeletedMs)) < window {
+		if t.Name == name && isRecent(t.DeletedMs) {
 			return true
 		}
 	}
-	return false
+	return slices.ContainsFunc(s.cfg.Catalog.DeletedTopics(), func(t catalog.DeletedTopic) bool {
+		return t.Name == name && isRecent(t.DeletedMs)
+	})
 }
 
 // plan reads only the metadata.

@@ -294,5 +294,12 @@ func TestAPlanNamesADeletedNamesakeWithinTheDefaultWindow(t *testing.T) {
 		require.True(t, hasNamesake())
 		time.Sleep(config.DefaultRecoveryWindow)
 		require.False(t, hasNamesake())
+
+		w.catalog.DeleteTopic(cluster.TopicID(cluster.NewUUID()), "other", 1)
+		require.False(t, hasNamesake())
+		w.catalog.DeleteTopic(cluster.TopicID(cluster.NewUUID()), "t", 1)
+		require.True(t, hasNamesake(), "the image has not saved this one's settings")
+		time.Sleep(config.DefaultRecoveryWindow)
+		require.False(t, hasNamesake())
 	})
 }
