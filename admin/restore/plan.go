@@ -70,6 +70,19 @@ type PlanPartition struct {
 	ByTimestamp Ranges `json:"byTimestamp"`
 	// NotUploaded are offsets that only the brokers have, and that may have been written before the time.
 	NotUploaded Ranges `json:"notUploaded"`
+
+	// start is the log start offset at the chosen time.
+	start cluster.Offset
+}
+
+// mayLack reports whether records of a gap in this partition may belong to the restore.
+func (p PlanPartition) mayLack(g mirror.Gap) bool {
+	if p.Returns.count() == 0 { // no record tells how far the log reached at the chosen time
+		return g.Last >= p.start
+	}
+	// A gap that follows the last returning offset counts too. The log may end there, or the gap's records may be
+	// older than the chosen time.
+	return len(p.Returns.within(history.OffsetRange{From: g.First - 1, To: g.Last + 1})) > 0
 }
 
 // content sums up the objects of a plan.
@@ -170,13 +183,10 @@ func (p *Plan) findGaps(now present) mirror.Gaps {
 	return mirror.GapsOf(p.topic.Skipped)
 }
 
-// addGaps counts an archive's gaps among the returning offsets as losses. The new topic would look complete.
+// addGaps counts the archive's gaps that touch the restore as losses. The new topic would look complete.
 func (p *Plan) addGaps(gaps mirror.Gaps) {
 	for _, g := range gaps {
-		// A gap that follows the last returning offset counts too. The log may end there, or the gap's records may be
-		// older than the chosen time.
-		offsets := history.OffsetRange{From: g.First - 1, To: g.Last + 1}
-		if int(g.Partition) < len(p.Partitions) && len(p.Partitions[g.Partition].Returns.within(offsets)) > 0 {
+		if int(g.Partition) < len(p.Partitions) && p.Partitions[g.Partition].mayLack(g) {
 			p.Lost = append(p.Lost, fmt.Sprintf("the archive lacks the offsets %s, and the new topic will not record that",
 				mirror.Gaps{g}))
 		}
@@ -202,7 +212,7 @@ func (p *Plan) warnOfLastWrites() {
 
 func (p *Plan) addPartition(n int32, part history.PastPartition, logStart, logEnd cluster.Offset) PlanPartition {
 	kept := Ranges{{From: logStart, To: math.MaxInt64}}
-	out := PlanPartition{Partition: n, Returns: part.Ranges()}
+	out := PlanPartition{Partition: n, Returns: part.Ranges(), start: part.Start}
 	out.Deleted = out.Returns.without(kept)
 	out.Later = Ranges(part.Later).without(kept)
 	out.Missing = Ranges{{From: part.Start, To: logStart}}.without(out.Returns).without(out.Later)

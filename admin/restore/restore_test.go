@@ -151,6 +151,15 @@ func TestAGapAmongTheReturningOffsetsIsALoss(t *testing.T) {
 	require.Contains(t, p.Lost[1], "300 to 309 of partition 0", "a gap at the log's end")
 }
 
+func TestAGapOfAPartitionFromWhichNothingReturnsIsALoss(t *testing.T) {
+	p := &Plan{}
+	p.addPartition(0, history.PastPartition{Start: 12}, 12, 12)
+	p.addGaps(mirror.Gaps{{First: 5, Last: 11, Offsets: 7}})
+	require.Empty(t, p.Lost, "a trim had removed these offsets")
+	p.addGaps(mirror.Gaps{{First: 12, Last: 12, Offsets: 1}})
+	require.Len(t, p.Lost, 1)
+}
+
 func TestGapsComeFromTheClusterOrTheStoreOrCountAsUnknown(t *testing.T) {
 	saved := recovery.PastTopic{
 		Skipped: map[int32]request.SkippedOffsets{0: {Ranges: []request.OffsetRange{{From: 3, To: 9}}}},
