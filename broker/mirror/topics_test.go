@@ -103,7 +103,7 @@ func TestATopicThatTheSourceHasDeletedHasNoLag(t *testing.T) {
 	require.Equal(t, TopicStatus{
 		Name:       "orders",
 		State:      TopicDeleted,
-		Reason:     "the source has deleted it before its last 7 offsets were copied",
+		Reason:     "the source has deleted it before its last 7 or more offsets were copied",
 		Partitions: []PartitionLag{{Leader: 1}},
 	}, topic.Status(states, false))
 
