@@ -166,7 +166,10 @@ func startMirror(t *testing.T, file string, kafka, strandline *side, more ...str
 	properties = append(properties, strings.Join(more, "\n")...)
 	path := filepath.Join(t.TempDir(), file)
 	require.NoError(t, os.WriteFile(path, properties, 0o600))
-	m := &mirror{cmd: exec.Command(kit.Tool(t, "java"), append(kit.MirrorMaker(t), path)...), log: path + ".log"}
+	args := kit.MirrorMaker(t)
+	// One test copies a batch of over 100 MiB, which MirrorMaker holds twice. Java takes the last limit that it is given.
+	args = slices.Insert(args, slices.Index(args, "-cp"), "-Xmx1g")
+	m := &mirror{cmd: exec.Command(kit.Tool(t, "java"), append(args, path)...), log: path + ".log"}
 	log, err := os.Create(m.log)
 	require.NoError(t, err)
 	defer log.Close()
